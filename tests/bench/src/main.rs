@@ -11,6 +11,7 @@ use std::time::Duration;
 use system::System;
 use table::Table;
 
+mod backups;
 mod bare;
 mod failover;
 mod lists;
@@ -37,6 +38,7 @@ Examples:
   cargo lab bench -- --only bramble --rounds 5      no Swarm beside it, more rounds
   cargo lab bench -- --idle 600                     ten idle minutes
   cargo lab bench -- --failover                     only the loss of a board
+  cargo lab bench -- --backups                      how long a backup pauses a writer, with and without 100,000 files
   cargo lab bench -- --network                      what virtual addresses and the mesh cost
   cargo lab bench -- --networks 50x20               50 networks with 20 services each
   cargo lab bench -- --lists 1000x5000x100          1,000 containers, 5,000 tasks and 100 large configs
@@ -89,6 +91,9 @@ struct Arguments {
     /// Measure the proxy of routes beside Caddy and Traefik instead
     #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "network", "networks", "lists", "pull", "rules", "volumes", "failover"])]
     routes: bool,
+    /// Measure the pause of backups instead
+    #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "network", "networks", "lists", "pull", "rules", "volumes", "failover", "routes"])]
+    backups: bool,
 }
 
 fn main() -> Result<()> {
@@ -101,6 +106,10 @@ fn main() -> Result<()> {
         lab::setup::load_generator()?;
         on_boards(1, &routes::COLUMNS, |lab, tell| {
             routes::all(lab, arguments.rounds, tell)
+        })
+    } else if arguments.backups {
+        on_boards(1, &backups::COLUMNS, |lab, tell| {
+            backups::all(lab, arguments.rounds, tell)
         })
     } else if arguments.rules {
         tabulate(&["netlink", "nft", "times"], |tell| rules::all(tell))

@@ -64,12 +64,12 @@ fn volumes_of_all_boards_come_back() -> Result<()> {
         "no board that answers has a volume none",
     )?;
 
-    // As the leader begins it at three: of this day, the last backup of each volume is kept.
+    // As the leader begins it at three. The backup by hand stays beside it.
     let schedule = ["backup", "--schedule", "03:00", "--keep", "2"];
     contains(&bramble(worker, &schedule).ok()?, "daily at 03:00")?;
     bramble(manager, &["backup", "--scheduled"]).ok()?;
     let listed = bramble(worker, &["backup", "ls"]).ok()?;
-    ensure!(listed.matches(" photos ").count() == 1, "{listed}");
+    ensure!(listed.matches(" photos ").count() == 2, "{listed}");
 
     let said = bramble(worker, &["restore", "--lost"]).ok()?;
     contains(&said, "No replicated volume is lost")?;

@@ -18,12 +18,12 @@ use std::path::Path;
 const WRITER: &str = "trap exit TERM; n=$(tail -n 1 /data/rows); echo found ${n:=0}; \
                       while :; do n=$((n+1)); echo $n >>/data/rows && sync /data/rows && echo synced $n; sleep 0.2; done";
 
-fn command(board: &Board, line: &str) -> CommandOutput {
+pub fn command(board: &Board, line: &str) -> CommandOutput {
     bramble(board, &words(line))
 }
 
 /// Waits until a board has a disk in this state whose entry contains `text`.
-fn disk(lab: &Lab, board: &Board, state: &str, text: &str) -> Result<Value> {
+pub fn disk(lab: &Lab, board: &Board, state: &str, text: &str) -> Result<Value> {
     lab.wait_for(
         &format!("a disk {text} that is {state} on {}", board.name()),
         TIMEOUT,
@@ -36,17 +36,17 @@ fn disk(lab: &Lab, board: &Board, state: &str, text: &str) -> Result<Value> {
     )
 }
 
-fn field(disk: &Value, name: &str) -> String {
+pub fn field(disk: &Value, name: &str) -> String {
     disk[name].as_str().unwrap_or_default().to_owned()
 }
 
-fn erase(asked: &Board, disk: &Value) -> CommandOutput {
+pub fn erase(asked: &Board, disk: &Value) -> CommandOutput {
     let [board, device, consent] = ["Board", "Device", "Consent"].map(|name| field(disk, name));
     command(asked, &format!("disk use {board}:{device} --erase {consent}"))
 }
 
 /// Waits until the cluster has a condition of this kind, or has none.
-fn condition(lab: &Lab, board: &Board, kind: &str, is_there: bool) -> Result<()> {
+pub fn condition(lab: &Lab, board: &Board, kind: &str, is_there: bool) -> Result<()> {
     lab.wait_for(&format!("{kind}: {is_there}"), TIMEOUT, || {
         let all = board.api("GET", "/bramble/conditions", None)?.ok()?.body;
         ensure!(all.contains(&format!("\"{kind}\"")) == is_there, "{all}");
@@ -240,10 +240,13 @@ fn volumes_and_backups(lab: &Lab, manager: &Board, worker: &Board, disk: &Value)
         &format!("restore --volume photos --as copy --board {board}"),
     )
     .ok()?;
+    // The disk with the backups gets no more volumes, and those that it has are warned of.
+    script(worker, &format!("test ! -e {path}/volumes/copy"))?;
     assert_eq!(
-        script(worker, &format!("cat {path}/volumes/copy/_data/first"))?.trim(),
+        crate::backup::with_volume(worker, "copy", "cat /data/first")?,
         "smile"
     );
+    condition(lab, manager, "backup-shares-disk", true)?;
     docker(manager, "volume rm copy").map(drop)
 }
 

@@ -46,7 +46,7 @@ fn set_up_on_a_server(browser: &mut Browser, server: &SshServer) -> Result<()> {
     let key = browser.value("document.querySelector('#sftp pre').innerText")?;
     server.let_in(key.as_str().context("the page shows no key")?)?;
     browser.click("#sftp [value=set-up]")?;
-    browser.sees("Write this key down")?;
+    browser.sees("Print this page")?;
     back_up(browser)
 }
 
@@ -78,7 +78,7 @@ fn move_to_a_disk(browser: &mut Browser, board: &Board) -> Result<()> {
     follow(browser, "/backups/place")?;
     browser.click("#disk summary")?;
     browser.click("#disk [value=set-up]")?;
-    browser.sees("Write this key down")?;
+    browser.sees("Print this page")?;
     back_up(browser)?;
     let listed = bramble(board, &["backup", "ls"]).ok()?;
     ensure!(

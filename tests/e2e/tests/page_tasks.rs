@@ -269,7 +269,7 @@ fn set_up_backups(owner: &mut Owner<'_>) -> Result<()> {
     fill(browser, "#folder", &[("place", &folder.to_string_lossy())])?;
     audit(browser, "backups-set-up")?;
     browser.click("#folder button")?;
-    browser.sees("Write this key down")?;
+    browser.sees("Print this page")?;
     let key = bramble(owner.board, &["backup", "key"]).ok()?;
     browser.sees(key.lines().next().unwrap_or("a key"))?;
     audit(browser, "backups-key")?;

@@ -121,7 +121,7 @@ const RELEASE_BUILD: Part = Part {
 };
 
 /// The parts that `--all` adds, in their order.
-pub const SECOND_TIER: [&Part; 25] = [
+pub const SECOND_TIER: [&Part; 26] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
@@ -142,6 +142,24 @@ pub const SECOND_TIER: [&Part; 25] = [
             "tests/e2e/tests/routed",
         ]],
         work: Work::Clusters("package(bramble-e2e) and test(/^(addresses|discovery|routed)::/)"),
+    },
+    &Part {
+        name: "e2e-backups",
+        covers: "Backups of busy apps at one moment, rehearsals, servers and second places, crashes during backups, the day after a fire",
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/clients/cli/src/backup",
+            "daemon/clients/workflows/src/backup",
+            "daemon/cluster/plan/src/operations",
+            "daemon/controllers/src/backups",
+            "daemon/storage/backup",
+            "tests/e2e/tests/backup",
+            "tests/e2e/tests/fire",
+            "tests/e2e/tests/page_backups",
+        ]],
+        work: Work::Clusters(
+            "package(bramble-e2e) and test(/^(backup_moments::|backup_operations::|fire::|page_backups::|backup::backups_go_to_servers)/)",
+        ),
     },
     &Part {
         name: "e2e-boards",
