@@ -72,7 +72,8 @@ impl Backend {
             }
             Location::Board { board, folder } => (board, folder),
         };
-        let way = match board {
+        // A new board that is to restore a cluster may be in none yet.
+        let way = match board.filter(|board| *board != self.node.config.hostname) {
             None => Way::Folder(folder),
             Some(board) => {
                 let members = self.members().await?;
