@@ -5,6 +5,10 @@ services:
       TZ: ${TZ}
     volumes:
       - config:/config
+      # Bluetooth is the board's BlueZ.
+      - /run/dbus:/run/dbus:ro
+    cap_add: [NET_ADMIN, NET_RAW]
+    devices: ["${STICK}"]
     # Device discovery uses multicast on the LAN. A service on the board's network can't have a route.
     network_mode: host
     # Home Assistant can be set to HTTPS, and to another port. netstat names only the programs of this container.

@@ -156,7 +156,8 @@ const HOME: &[Entry] = &[
         summary: "Automates lights, heating and sensors",
         words: "smart iot automation zigbee",
         docs: "https://www.home-assistant.io/docs/",
-        steps: "Open port 8123 of the board that runs it, such as http://board-1.local:8123: the first visitor creates the administrator.",
+        steps: "Open port 8123 of the board that runs it, such as http://board-1.local:8123: the first visitor creates the administrator.\n\
+            For a stick, add its integration, and enter the path that you chose here.",
         ..files!("home-assistant")
     },
     Entry {
@@ -167,6 +168,16 @@ const HOME: &[Entry] = &[
         port: 1883,
         steps: "Connect devices to port ${PORT} of any board, as ${USERNAME}.",
         ..files!("mosquitto")
+    },
+    Entry {
+        title: "Zigbee2MQTT",
+        summary: "Connects Zigbee lamps and sensors to MQTT",
+        words: "iot smart zigbee radio stick",
+        docs: "https://www.zigbee2mqtt.io/guide/getting-started/",
+        host: "zigbee",
+        steps: "Install Mosquitto, if you have no MQTT broker.\n\
+            Open http://${ADDRESS} now. Enter the stick's path and kind, and the broker as mqtt://${CLUSTER}:1883 with its login.",
+        ..files!("zigbee2mqtt")
     },
     Entry {
         title: "Mealie",

@@ -72,6 +72,8 @@ pub enum Kind {
     Port,
     /// A time zone.
     Zone,
+    /// The persistent path of a USB stick with a radio.
+    Stick,
     /// A user name.
     Text,
     /// `true` or `false`.
@@ -161,6 +163,16 @@ pub fn icon(name: &str) -> Option<&'static str> {
         .map(|(_, entry)| entry.icon)
 }
 
+/// True of a device that may be a radio stick. A colon or a comma would divide the path in a list of devices.
+pub fn is_stick(path: &str) -> bool {
+    path.strip_prefix("/dev/serial/by-id/").is_some_and(|name| {
+        !name.is_empty()
+            && !name.contains(|letter: char| {
+                ":,/".contains(letter) || letter.is_whitespace() || letter.is_control()
+            })
+    })
+}
+
 fn entries() -> impl Iterator<Item = (&'static str, &'static Entry)> {
     CATALOG
         .iter()
@@ -183,6 +195,7 @@ impl Ready {
             ("USERNAME", Kind::Text, "User name", Some("admin")),
             ("PASSWORD", Kind::Password, "Password", None),
             ("OPEN_SIGNUPS", Kind::Switch, "Anyone may sign up", Some("true")),
+            ("STICK", Kind::Stick, "Zigbee or Z-Wave stick", None),
             ("TZ", Kind::Zone, "Time zone", Some("UTC")),
             ("BOARD", Kind::Board, "Board that stores its data", None),
             (
@@ -359,6 +372,10 @@ impl Field {
             Kind::Zone => (
                 jiff::tz::TimeZone::get(answer).is_ok(),
                 "use a name such as Europe/Berlin",
+            ),
+            Kind::Stick => (
+                is_stick(answer),
+                "use a path below /dev/serial/by-id without a colon",
             ),
             Kind::Text => (has_only(".-_"), "use only letters, digits, . - and _"),
             Kind::Switch => (matches!(answer, "true" | "false"), "use true or false"),

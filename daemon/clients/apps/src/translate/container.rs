@@ -106,7 +106,10 @@ impl Translator<'_> {
                 [source, target, "rwm" | ""] if source == target => source.to_owned(),
                 _ => parts.join(":").trim_end_matches(':').to_owned(),
             };
-            draft.label("bramble.devices", &device);
+            // An optional device is a variable that may be empty.
+            if !device.is_empty() {
+                draft.label("bramble.devices", &device);
+            }
         }
         if draft.take("privileged") == true {
             draft.label("bramble.privileged", "true");

@@ -271,10 +271,10 @@ pub(super) fn ready(app: &Ready) -> Vec<String> {
         .iter()
         .filter(|field| field.kind != ready::Kind::Generated)
         .map(|field| {
-            let otherwise = if field.kind == ready::Kind::Board {
-                "(any with room)"
-            } else {
-                "(generated)"
+            let otherwise = match field.kind {
+                ready::Kind::Board => "(any with room)",
+                ready::Kind::Stick => "(none; see ls /dev/serial/by-id)",
+                _ => "(generated)",
             };
             [
                 field.name.clone(),

@@ -178,6 +178,34 @@ fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<
             .kind("password")
             .hint("At least 8 characters. Leave it empty to get one.")
             .render(),
+        Kind::Stick => {
+            let plugged = view.state.nodes.iter().flat_map(|node| {
+                let devices = node
+                    .description
+                    .devices
+                    .iter()
+                    .flatten()
+                    .filter(|path| apps::ready::is_stick(path));
+                devices.map(|path| {
+                    (
+                        path.as_str(),
+                        format!(
+                            "{} on {}",
+                            path.rsplit('/').next().unwrap_or(path),
+                            node.description.hostname
+                        ),
+                    )
+                })
+            });
+            let mut sticks: Vec<(&str, String)> =
+                [("", "None".to_owned())].into_iter().chain(plugged).collect();
+            if sticks.iter().all(|(path, _)| *path != value) {
+                sticks.push((value, format!("{value} (unplugged)")));
+            }
+            let sticks: Vec<(&str, &str)> =
+                sticks.iter().map(|(path, text)| (*path, text.as_str())).collect();
+            select(&field.label, &field.name, &sticks, value)
+        }
         Kind::Zone => text.value(known.unwrap_or(view.zone)).render(),
         Kind::Port => text.kind("number").value(value).render(),
         _ => text.value(value).render(),
