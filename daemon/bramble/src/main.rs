@@ -94,6 +94,8 @@ Keys of the card and of settings files, all optional:
   no-proxy = [\"lan\"]               hosts, domains and networks that bypass the proxy
   image-cleanup = 85               usage of the data partition, in percent, above which unused images are
                                    removed; \"off\" or 0: never
+  reserved-memory = 224            megabytes that containers can't have; default: 0 without Bramble's image
+  fallback-dns = [\"9.9.9.9\"]       name servers for the time in which the cluster's own is down
   buildkit-image = \"moby/buildkit:buildx-stable-1\"
                                    BuildKit image that docker build starts
   generic-resources = [\"gpu=a\"]    resources that services can reserve, KIND=NAME or KIND=NUMBER

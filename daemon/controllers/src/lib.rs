@@ -57,6 +57,10 @@ pub struct Backend {
     api_socket: std::path::PathBuf,
     /// The usage of the data partition, in percent, above which unused images are removed; 0 disables that.
     image_cleanup: u8,
+    /// The name servers for the time in which the cluster's own is down.
+    fallback_dns: Vec<std::net::IpAddr>,
+    /// The interface that the card's `[network]` names.
+    interface: Option<String>,
     /// Steps of operations that this board performs.
     steps: operations::Steps,
     /// The history on this board's card.
@@ -97,6 +101,8 @@ impl Backend {
             condition_cache: conditions::Cache::default(),
             api_socket: config.api.clone(),
             image_cleanup: config.image_cleanup,
+            fallback_dns: config.fallback_dns.clone(),
+            interface: config.interface.clone(),
             steps: operations::Steps::default(),
             history,
             turns: diagnostics::Turns::default(),

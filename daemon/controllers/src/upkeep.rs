@@ -8,8 +8,11 @@ mod image_cleanup;
 mod image_names;
 mod images_of_copies;
 mod leftover_volumes;
+mod memory_pressure;
 mod moved_volumes;
+mod name_servers;
 mod records;
+mod releases;
 
 use crate::Backend;
 use futures::FutureExt as _;
@@ -47,6 +50,9 @@ pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationT
         crate::alerts::leaderless::follow(this()).boxed(),
     );
     spawn("checks of tags", image_checks::follow(this()).boxed());
+    spawn("checks of releases", releases::follow(this()).boxed());
+    spawn("memory pressure", memory_pressure::follow(this()).boxed());
+    spawn("name servers", name_servers::follow(this()).boxed());
     spawn("image names", image_names::follow(this()).boxed());
     // These two finish a removal that is under way before they stop.
     let cleanup = image_cleanup::follow(this(), backend.image_cleanup, shutdown.clone());

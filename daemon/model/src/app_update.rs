@@ -26,6 +26,21 @@ pub enum AppUpdateMode {
     Auto,
 }
 
+impl AppUpdateMode {
+    /// The values of a label, for messages.
+    pub const ALLOWED: &str = "auto, notify or off";
+
+    /// Parses the value of a label.
+    pub fn parse(text: &str) -> Option<Self> {
+        match text {
+            "auto" => Some(Self::Auto),
+            "notify" => Some(Self::Notify),
+            "off" => Some(Self::Off),
+            _ => None,
+        }
+    }
+}
+
 /// A registry's last answer about the tag of a service. Never stored.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

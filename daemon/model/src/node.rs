@@ -185,7 +185,35 @@ pub struct NodeDescription {
     pub witness: bool,
 }
 
+impl NodeSpec {
+    /// The availability from before a system update; none unless the board is being updated.
+    pub fn before_update(&self) -> Option<Availability> {
+        let before = serde_json::Value::from(self.labels.get(UPDATING)?.as_str());
+        Some(serde_json::from_value(before).unwrap_or_default())
+    }
+
+    /// Drains the board for a system update.
+    pub fn begin_update(&mut self) {
+        let before = format!("{:?}", self.availability).to_lowercase();
+        self.labels.entry(UPDATING.to_owned()).or_insert(before);
+        self.availability = Availability::Drain;
+    }
+
+    /// Lets tasks run as before a system update. An availability that a user set meanwhile stays.
+    pub fn end_update(&mut self) {
+        if let (Some(before), Availability::Drain) = (self.before_update(), self.availability) {
+            self.availability = before;
+        }
+        self.labels.remove(UPDATING);
+    }
+}
+
 impl NodeDescription {
+    /// A label of the node's engine.
+    pub fn engine_label(&self, name: &str) -> Option<&String> {
+        self.engine.labels.as_ref()?.get(name)
+    }
+
     /// True if the board can hold copies of replicated volumes.
     pub fn replicates_volumes(&self) -> bool {
         let mut plugins = self.engine.plugins.iter().flatten();

@@ -12,12 +12,14 @@ mod backups;
 mod fire;
 mod rehearsals;
 mod step;
+mod system;
 
 pub use apps::{MoveApp, OperationParts, ProtectApp, RecoverApp};
 pub use backups::*;
 pub use fire::*;
 pub use rehearsals::*;
 pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer, size_in_words};
+pub use system::*;
 
 use crate::{AppProgress, Meta, NodeId, OperationId, RestoreApp, ServiceId, UpdateApp};
 use serde::{Deserialize, Serialize};
@@ -76,6 +78,18 @@ impl Operation {
         }
     }
 
+    /// Removes what only administrators may see: every role may list operations.
+    pub fn redact(&mut self) {
+        if let OperationSpec::UpdateSystem(spec) = &mut self.spec {
+            spec.bundle.redact();
+        }
+        if let Some(Action::System(SystemStep::Write(bundle))) =
+            self.status.step.as_mut().map(|step| &mut step.action)
+        {
+            bundle.redact();
+        }
+    }
+
     /// The part that is under way.
     pub fn current_part(&self) -> Option<&OperationId> {
         self.status.parts.as_ref()?.current.as_ref()
@@ -128,6 +142,8 @@ pub enum OperationSpec {
     RestoreLost(RestoreLost),
     /// Brings back the images, volumes and containers of a cluster whose store was restored.
     RestoreCluster(RestoreCluster),
+    /// Installs a new system on all boards.
+    UpdateSystem(UpdateSystem),
 }
 
 impl OperationSpec {
@@ -147,7 +163,8 @@ impl OperationSpec {
             | Self::ProtectApp(_)
             | Self::RecoverApp(_)
             | Self::Rehearse(_)
-            | Self::RestoreCluster(_) => &[],
+            | Self::RestoreCluster(_)
+            | Self::UpdateSystem(_) => &[],
         }
     }
 
@@ -266,6 +283,8 @@ pub struct OperationStatus {
     pub rehearsal: Option<Box<RehearsalProgress>>,
     /// Of a cluster's restore.
     pub recovery: Option<Box<Recovery>>,
+    /// Of a system update.
+    pub system: Option<Box<SystemProgress>>,
     /// The reason for a failure. A restore that is done has one if files are lost.
     pub error: Option<String>,
     /// Results and warnings for the user, in order.
@@ -348,6 +367,10 @@ pub enum Phase {
     /// An app goes back to its previous image.
     #[serde(rename = "rolling-back")]
     RollingBack,
+    /// Boards write a new system to their idle slots.
+    Writing,
+    /// Boards restart into a new system, one at a time.
+    Restarting,
 }
 
 impl fmt::Display for Phase {

@@ -29,7 +29,7 @@ impl Protocol {
     /// Release 97078229. Adds operations, volume inventories and reserved volumes; handovers; port ranges and full-size packets in the routing mesh; prunes that
     /// keep what services refer to; the store formats 4 to 9.
     pub const V2: Self = Self(2);
-    /// Adds apps, and the operations on a whole app; backups at one moment across boards, rehearsals and the restore of a cluster: store format 10.
+    /// Adds apps, and the operations on a whole app; backups at one moment across boards, rehearsals, the restore of a cluster and system updates: store format 10.
     pub const V3: Self = Self(3);
     /// The version of this release.
     pub const CURRENT: Self = Self::V3;

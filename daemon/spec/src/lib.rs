@@ -37,6 +37,7 @@ pub mod network_options;
 mod placement;
 mod references;
 mod replicated_volume;
+pub mod rollout;
 mod schedule;
 mod size;
 pub mod template;

@@ -53,8 +53,11 @@ install)
 esac
 "#;
 
-/// A restart is asked for by a file, and carried out by [`Appliance::firmware`].
-const SYSTEMCTL: &str = "#!/bin/sh\necho \"$@\" >\"$(dirname \"$0\")/../../restart\"\n";
+/// A restart is asked for by a file, and carried out by [`Appliance::firmware`]. Other commands leave a file too.
+const SYSTEMCTL: &str = r#"#!/bin/sh
+[ "$1" = reboot ] && file=restart || file=systemctl-$1
+echo "$@" >"$(dirname "$0")/../../$file"
+"#;
 
 /// A version whose system does not start.
 pub const BROKEN: &str = "broken";

@@ -3,7 +3,8 @@
 use anyhow::{Result, ensure};
 use bramble_e2e::appliance::{appliances, bundle};
 use bramble_e2e::browser::Browser;
-use bramble_e2e::page;
+use bramble_e2e::web::Web;
+use bramble_e2e::{bramble, page};
 use lab::Lab;
 use std::time::Duration;
 
@@ -45,8 +46,22 @@ fn a_bundle_chosen_on_the_page_updates_the_board_that_serves_it() -> Result<()> 
     })?;
     ensure!(restarts == 1, "{restarts} restarts");
     browser.until("document.querySelector('#lost').hidden")?;
+    a_release_is_offered(&lab, &mut browser)?;
     ensure!(browser.complaints().is_empty(), "{:?}", browser.complaints());
     Ok(())
+}
+
+fn a_release_is_offered(lab: &Lab, browser: &mut Browser) -> Result<()> {
+    let folder = lab.name().dir().join("releases");
+    bundle(&folder, "3")?;
+    let web = Web::serve(lab, &folder)?;
+    bramble(lab.board(1), &["update", "--releases-url", &web.url("3.raucb")?]).ok()?;
+    browser.sees("Bramble 3 is out")?;
+    browser.click("#latest [value=check]")?;
+    browser.sees("Version 3, one board after the other")?;
+    page::audit(browser, "update-release")?;
+    browser.click("#latest [data-plan] button")?;
+    browser.sees("To version 3")
 }
 
 /// Somebody looks at a board while a bundle is sent.

@@ -1,6 +1,7 @@
 //! `bramble update`: an image rolls through a cluster. RAUC, the firmware and the restart are played (`src/appliance.rs`); the real
 //! ones are in the image's own tests (`cargo lab image`).
 
+use crate::data_disks::{command, condition};
 use anyhow::{Context, Result, ensure};
 use bramble_e2e::appliance::{Appliance, BROKEN, appliances, bundle};
 use bramble_e2e::web::Web;
@@ -32,9 +33,13 @@ impl Update {
     }
 
     fn with(host: &str, whence: &str, bundle: &OsStr) -> Result<Self> {
+        Self::of(host, &[whence.as_ref(), bundle])
+    }
+
+    fn of(host: &str, arguments: &[&OsStr]) -> Result<Self> {
         let child = Command::new(lab::cargo::daemon_binary())
-            .args(["update", "--host", host, "--timeout", "2", whence])
-            .arg(bundle)
+            .args(["update", "--host", host, "--timeout", "2"])
+            .args(arguments)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()?;
@@ -182,15 +187,112 @@ fn bundles_come_from_web_servers_and_failures_are_survived() -> Result<()> {
     let lab = &Lab::prepare("update-more", 3)?;
     let mut boards = appliances(lab, "1")?;
     lab.part("from a URL, to version 2", || {
-        boards_stream_a_bundle_from_a_url(lab, &mut boards)
+        a_board_fetches_a_bundle_from_a_url(lab, &mut boards)
     })?;
-    lab.part("failures on the way to version 3", || {
-        a_failure_ends_it_and_a_killed_run_is_finished(lab, &mut boards)
+    lab.part("failures", || a_failure_ends_it(lab, &mut boards))?;
+    lab.part("without its client and its leader, to version 3", || {
+        the_managers_finish_alone(lab, &mut boards)
+    })?;
+    lab.part("a release, version 4", || {
+        a_release_is_found_and_installed(lab, &mut boards)
+    })?;
+    lab.part("back to a release without the operation", || {
+        the_client_installs_an_older_release(lab, &mut boards)
+    })?;
+    lab.part("shutdown", || {
+        bramble(lab.board(2), &["shutdown", "--yes"]).ok()?;
+        let is_asked = |board: &Board| board.hardware().join("systemctl-poweroff").exists();
+        lab.wait_for("all boards to switch off", TIMEOUT, || {
+            Ok(lab.boards().iter().all(is_asked).then_some(()))
+        })
     })
 }
 
-/// A board that does not come back as it should ends the update and goes on as it was; a run that is killed is finished by another.
-fn a_failure_ends_it_and_a_killed_run_is_finished(lab: &Lab, boards: &mut [Appliance<'_>]) -> Result<()> {
+/// Plays the firmware until all boards run a version and take tasks.
+fn all_arrive(lab: &Lab, boards: &mut [Appliance<'_>], version: &str) -> Result<()> {
+    lab.wait_for(&format!("version {version} on all boards"), LONG, || {
+        restarted(boards)?;
+        let has_arrived = |node: &Value| {
+            label(node, "bramble.system") == version && node["Spec"]["Availability"] == "active"
+        };
+        let listed = bramble(lab.board(1), &["operation", "ls"]).ok()?;
+        let is_done = listed
+            .lines()
+            .any(|line| line.contains(&format!("boards to {version} ")) && line.ends_with("done"));
+        Ok((is_done && nodes(lab, 1)?.iter().all(has_arrived)).then_some(()))
+    })
+}
+
+fn the_managers_finish_alone(lab: &Lab, boards: &mut [Appliance<'_>]) -> Result<()> {
+    let first = leader(lab, a_manager(lab)?)?;
+    let ask = lab.board(first);
+    let killed = Update::begin(&ask.docker_host(), &bundle(&ask.state_dir(), "3")?)?;
+    let name = lab.wait_for("a board to restart", TIMEOUT, || Ok(restarted(boards)?.pop()))?;
+    drop(killed);
+    for board in lab.boards().iter().filter(|board| board.name() != name) {
+        let written = std::fs::read_to_string(board.hardware().join("slots/A"))?;
+        ensure!(
+            written.trim() == "3",
+            "{} has {written} in its idle slot",
+            board.name()
+        );
+    }
+    let marked = node(lab, first, &name)?;
+    ensure!(
+        marked["Spec"]["Labels"]["bramble.updating"] == "active" && marked["Spec"]["Availability"] == "drain",
+        "{marked}"
+    );
+    ask.power_off()?;
+    ask.start()?;
+    all_arrive(lab, boards, "3")
+}
+
+fn a_release_is_found_and_installed(lab: &Lab, boards: &mut [Appliance<'_>]) -> Result<()> {
+    let (board, folder) = (lab.board(1), lab.name().dir().join("releases"));
+    bundle(&folder, "4")?;
+    std::fs::write(folder.join("unsigned.raucb"), "version=5")?;
+    let web = Web::serve(lab, &folder)?;
+    command(
+        board,
+        &format!("update --releases-url {}", web.url("unsigned.raucb")?),
+    )
+    .ok()?;
+    condition(lab, board, "release-check-failed", true)?;
+    command(board, &format!("update --releases-url {}", web.url("4.raucb")?)).ok()?;
+    condition(lab, board, "release-available", true)?;
+    contains(&command(board, "update --latest --dry-run").ok()?, "version 4")?;
+    contains(
+        &command(board, "update --window soon").fails()?,
+        "must be a window",
+    )?;
+    command(board, "update --releases off").ok()?;
+    condition(lab, board, "release-available", false)?;
+    command(board, "update --releases auto --window 00:00-24:00").ok()?;
+    all_arrive(lab, boards, "4")?;
+    command(board, "update --releases off").ok().map(drop)
+}
+
+/// The client drains each board and sends it the bundle, as it does for boards of 97078229.
+fn the_client_installs_an_older_release(lab: &Lab, boards: &mut [Appliance<'_>]) -> Result<()> {
+    let ask = lab.board(leader(lab, a_manager(lab)?)?);
+    let file = bundle(&ask.state_dir(), "1")?;
+    std::fs::write(
+        &file,
+        std::fs::read_to_string(&file)?.replace("protocol-3", "protocol-2"),
+    )?;
+    let (well, said, _) = Update::begin(&ask.docker_host(), &file)?.ended(lab, boards)?;
+    ensure!(!well && said.contains("is older than 4"), "{said}");
+    let arguments = ["--allow-older".as_ref(), "--bundle".as_ref(), file.as_os_str()];
+    let (well, said, order) = Update::of(&ask.docker_host(), &arguments)?.ended(lab, boards)?;
+    ensure!(
+        well && order.len() == 3 && !said.contains("The managers carry on"),
+        "{order:?}: {said}"
+    );
+    Ok(())
+}
+
+/// A board that does not come back as it should ends the update and goes on as it was.
+fn a_failure_ends_it(lab: &Lab, boards: &mut [Appliance<'_>]) -> Result<()> {
     let first = leader(lab, a_manager(lab)?)?;
     let ask = lab.board(first);
     let host = ask.docker_host();
@@ -223,37 +325,11 @@ fn a_failure_ends_it_and_a_killed_run_is_finished(lab: &Lab, boards: &mut [Appli
     std::fs::write(&distant, text.replace("build=protocol-3", "build=protocol-5"))?;
     let (well, said, order) = Update::begin(&host, &distant)?.ended(lab, boards)?;
     ensure!(!well && order.is_empty(), "{said}");
-    contains(&said, "install a release with protocol 4 on all boards first")?;
-    let file = bundle(&ask.state_dir(), "3")?;
-
-    // Killed while a board is away.
-    let killed = Update::begin(&host, &file)?;
-    let name = lab.wait_for("a board to restart", TIMEOUT, || Ok(restarted(boards)?.pop()))?;
-    drop(killed);
-    let marked = node(lab, first, &name)?;
-    ensure!(
-        marked["Spec"]["Labels"]["bramble.updating"] == "active",
-        "{marked}"
-    );
-    ensure!(marked["Spec"]["Availability"] == "drain", "{marked}");
-
-    let (well, said, order) = Update::begin(&host, &file)?.ended(lab, boards)?;
-    ensure!(
-        well && order.len() == 2 && !order.contains(&name),
-        "{order:?}: {said}"
-    );
-    for node in nodes(lab, first)? {
-        ensure!(
-            label(&node, "bramble.system") == "3" && node["Spec"]["Availability"] == "active",
-            "{node}"
-        );
-    }
-    Ok(())
+    contains(&said, "install a release with protocol 4 on all boards first")
 }
 
-/// Boards stream a bundle from a web server: it is neither sent by whoever asks nor kept on a card. What is wrong with it is said
-/// before any board is drained.
-fn boards_stream_a_bundle_from_a_url(lab: &Lab, boards: &mut [Appliance<'_>]) -> Result<()> {
+/// One board fetches a bundle from a web server, and no card keeps it. What is wrong with it is said before any board is drained.
+fn a_board_fetches_a_bundle_from_a_url(lab: &Lab, boards: &mut [Appliance<'_>]) -> Result<()> {
     let ask = lab.board(leader(lab, a_manager(lab)?)?);
     let folder = ask.state_dir().join("web");
     let file = bundle(&folder, "2")?;
@@ -293,9 +369,12 @@ fn boards_stream_a_bundle_from_a_url(lab: &Lab, boards: &mut [Appliance<'_>]) ->
         "{order:?}: {said}"
     );
     let size = file.metadata()?.len();
-    for board in lab.boards() {
-        let got = web.sent(board.address());
-        ensure!(got > size, "{} got {got} of {size} bytes", board.name());
-    }
+    let fetched = lab
+        .boards()
+        .iter()
+        .filter(|board| web.sent(board.address()) >= size);
+    ensure!(fetched.count() == 1, "the bundle was not fetched exactly once");
+    let is_kept = |board: &Board| board.hardware().join("data/update/bundle.raucb").exists();
+    ensure!(!lab.boards().iter().any(is_kept), "a board keeps the bundle");
     Ok(())
 }

@@ -134,7 +134,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "workflows",
         ],
     ),
-    ("workflows", &["client", "model"]),
+    ("workflows", &["client", "model", "spec"]),
     // These connect the wings.
     (
         "controllers",

@@ -68,6 +68,7 @@ fn containers(
     paths: appliance::slots::Paths,
     of_board: watch::Receiver<Labels>,
 ) -> runtime::Config {
+    let has_image = paths.release().exists();
     // The labels change when a slot is confirmed or rolled back, and when a cable is plugged in.
     let labels = move || {
         let mut all = of_board.borrow().clone();
@@ -82,6 +83,10 @@ fn containers(
         hostname: config.node.hostname.clone(),
         registries: registries(config),
         generic_resources: config.generic_resources.clone(),
+        reserved_memory: config
+            .reserved_memory
+            .or_else(|| has_image.then(runtime::memory::default_reserve))
+            .unwrap_or(0),
         chosen_ports: config.chosen_ports(),
         witness: config.node.witness,
         labels: config.labels.clone(),

@@ -13,6 +13,7 @@ mod history;
 mod https;
 mod operation;
 mod question;
+mod shutdown;
 mod small_file;
 mod swarm;
 mod takeover;
@@ -141,6 +142,9 @@ pub enum Command {
     /// Update the system of all boards in the cluster, one board at a time.
     #[command(after_help = update::EXAMPLES)]
     Update(update::Update),
+    /// Switch all boards off safely.
+    #[command(after_help = shutdown::EXAMPLES)]
+    Shutdown(shutdown::Shutdown),
     /// Show this board's status screen: name, addresses, state, problems and next steps.
     #[command(after_help = console::EXAMPLES)]
     Console(console::Console),
@@ -171,6 +175,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         Command::DoctorTask { peer } => runtime.block_on(Box::pin(doctor::run_task(&peer))),
         Command::Backup(backup) => runtime.block_on(Box::pin(backup::run(backup))),
         Command::Update(update) => runtime.block_on(Box::pin(update::run(&update))),
+        Command::Shutdown(asked) => runtime.block_on(Box::pin(shutdown::run(asked))),
         Command::Console(console) => {
             let done = runtime.block_on(console::run(console, password));
             // A blocked read of standard input must not keep the process alive.

@@ -1,12 +1,12 @@
-//! System updates of all boards. The board that serves the page runs the update, with the code of `bramble update`. That board reboots
-//! during the update, and resumes from the file `rollout.json`.
+//! System updates of all boards. The board that serves the page takes the bundle, and hands the update to the managers. While a board runs
+//! 97078229, this board performs the update itself, and resumes from the file `rollout.json` after its own reboot.
 
 use atomicfile::{read_json, write_json};
 use axum::body::Body;
 use client::ApiClient;
 use futures::StreamExt as _;
-use model::AccessRole;
 use model::errdefs::Error;
+use model::{AccessRole, Node, Operation, OperationSpec, OperationState};
 use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::spawn_blocking;
-use workflows::update::{BoardProgress, Follower, Plan, Rollout, Source};
+use workflows::update::{BoardProgress, Follower, Options, Plan, Rollout, Source, boards_of, latest_release};
 
-/// Minutes that each step may take on one board.
-const STEP_MINUTES: u64 = 30;
+/// Stands for the latest release in place of a URL.
+pub(crate) const LATEST: &str = "latest";
 /// Space to leave free besides a bundle, in bytes: containers and the cluster's store keep writing.
 const SPARE: u64 = 64 << 20;
 /// For the next piece of a bundle to arrive.
@@ -34,6 +34,31 @@ pub(crate) struct Progress {
     pub note: String,
     /// None while the update is running.
     pub ended: Option<Result<(), String>>,
+}
+
+impl Progress {
+    /// The last update that the managers have performed or are performing.
+    pub fn of_operation(operations: &[Operation], nodes: &[Node]) -> Option<Self> {
+        let mut newest_first = operations.iter().rev();
+        let (operation, version) = newest_first.find_map(|one| match &one.spec {
+            OperationSpec::UpdateSystem(spec) => Some((one, spec.bundle.version.clone())),
+            _ => None,
+        })?;
+        let ((boards, note), status) = (boards_of(operation, nodes)?, &operation.status);
+        let ended = status.state.has_ended().then(|| match status.state {
+            OperationState::Done => Ok(()),
+            _ => Err(status
+                .error
+                .clone()
+                .unwrap_or_else(|| "The update was cancelled.".to_owned())),
+        });
+        Some(Self {
+            version,
+            boards,
+            note: note.unwrap_or_default(),
+            ended,
+        })
+    }
 }
 
 /// Carries out updates, one at a time. Cheap to clone.
@@ -211,13 +236,18 @@ impl Updates {
     async fn prepare(&self, url: &str) -> Result<(Rollout, Plan), Error> {
         let url = url.trim().to_owned();
         self.blocking(move |updates| {
+            let api_client = ApiClient::new(updates.socket.clone());
             let source = match url.as_str() {
+                LATEST => block_on(latest_release(&api_client)).map_err(Error::Invalid)?,
                 "" if updates.bundle().exists() => Source::File(updates.bundle()),
                 "" => return Err(Error::Invalid("Choose a bundle, or give its URL.".to_owned())),
                 _ => Source::Url(url),
             };
-            let api_client = ApiClient::new(updates.socket.clone());
-            let prepared = block_on(Rollout::prepare(&api_client, source, STEP_MINUTES));
+            let prepared = block_on(Box::pin(Rollout::prepare(
+                &api_client,
+                source,
+                Options::default(),
+            )));
             prepared.map_err(Error::Invalid)
         })
         .await
@@ -233,14 +263,20 @@ impl Updates {
         let thread = std::thread::Builder::new().name("update".to_owned());
         let begun = thread.spawn(move || {
             let api_client = ApiClient::new(updates.socket.clone());
-            let ended = block_on(Box::pin(rollout.finish(&api_client, &mut updates)));
-            match &ended {
-                Ok(()) => tracing::info!("all boards are updated"),
-                Err(error) => tracing::warn!(error, "the cluster update failed"),
+            let is_operation = rollout.is_operation();
+            let ended = match is_operation {
+                true => block_on(Box::pin(rollout.hand_over(&api_client, &mut updates))).map(drop),
+                false => block_on(Box::pin(rollout.finish(&api_client, &mut updates))),
+            };
+            if let Err(error) = &ended {
+                tracing::warn!(error, "the cluster update failed");
             }
             updates.forget();
             drop(turn);
-            updates.end(ended);
+            match ended {
+                Ok(()) if is_operation => *updates.last.lock() = None,
+                ended => updates.end(ended),
+            }
         });
         if let Err(error) = begun {
             self.end(Err(format!("starting a thread: {error}")));

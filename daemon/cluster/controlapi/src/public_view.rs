@@ -117,7 +117,9 @@ impl PublicView {
 
     /// All operations with their progress, oldest first.
     pub fn operations(&self) -> Vec<Operation> {
-        self.0.operations()
+        let mut all = self.0.operations();
+        all.iter_mut().for_each(Operation::redact);
+        all
     }
 
     /// The apps whose names are wanted, by name.

@@ -2,9 +2,9 @@
 
 use model::errdefs::Error;
 use model::{
-    CaSettings, ClusterSpec, DispatcherSettings, EncryptionSettings, FLOATING_ADDRESS, FloatingSetting,
-    Orchestration, RaftSettings, TRUSTED_WORKERS, TrustedWorkers, VOLUME_AFFINITY, VOLUME_DRIVER,
-    VolumeDriver,
+    AppUpdateMode, CaSettings, ClusterSpec, DispatcherSettings, EncryptionSettings, FLOATING_ADDRESS,
+    FloatingSetting, Orchestration, RELEASES_MODE, RELEASES_URL, RELEASES_WINDOW, RaftSettings,
+    TRUSTED_WORKERS, TrustedWorkers, VOLUME_AFFINITY, VOLUME_DRIVER, VolumeDriver,
 };
 use std::time::Duration;
 
@@ -110,6 +110,22 @@ pub fn validate(spec: &ClusterSpec) -> Result<(), Error> {
         VOLUME_AFFINITY,
         |text| text.parse::<bool>().ok(),
         "true or false",
+    )?;
+    check_label(spec, RELEASES_MODE, AppUpdateMode::parse, AppUpdateMode::ALLOWED)?;
+    check_label(
+        spec,
+        RELEASES_WINDOW,
+        |text| spec::UpdateWindow::parse(text).ok(),
+        "a window such as 03:00-05:00 Europe/Berlin",
+    )?;
+    // Every role may read the cluster's labels.
+    let is_public =
+        |url: &str| (url.starts_with("http") && model::url_without_secrets(url) == url).then_some(());
+    check_label(
+        spec,
+        RELEASES_URL,
+        is_public,
+        "an http or https URL without a login or a query",
     )?;
     check_heartbeat(spec.dispatcher.heartbeat_period.unwrap_or_default())
 }

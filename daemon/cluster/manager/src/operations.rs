@@ -30,6 +30,11 @@ impl Manager {
         self.inner.reported.take_image_check(service, image, answer);
     }
 
+    /// Takes the result of a look for a new release at a URL.
+    pub fn report_release_check(&self, url: String, found: Result<model::BundleManifest, String>) {
+        self.inner.reported.take_release_check(url, found);
+    }
+
     /// Takes a report on a step of an operation.
     pub fn report_step(&self, operation: &OperationId, number: u32, event: StepEvent) {
         self.inner.reported.take_step(operation, number, event);

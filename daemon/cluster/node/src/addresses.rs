@@ -9,7 +9,7 @@ use dataplane::Changes;
 use manager::Callers;
 use model::Subnet;
 use nix::ifaddrs::getifaddrs;
-use nix::net::if_::InterfaceFlags;
+use nix::net::if_::{InterfaceFlags, if_nametoindex};
 use pki::Identity;
 use sources::{Kind, SourceUrl};
 use std::collections::{BTreeMap, BTreeSet};
@@ -234,6 +234,11 @@ fn read() -> Vec<Held> {
     all.into_iter().flatten().filter_map(held).collect()
 }
 
+/// True if a name is an alternative name of a link, such as `end0` of `eth0`.
+fn is_other_name(name: &str, link: &str) -> bool {
+    if_nametoindex(name).is_ok_and(|index| if_nametoindex(link) == Ok(index))
+}
+
 fn held(links: &[Held]) -> BTreeSet<IpAddr> {
     links.iter().map(|held| held.address).collect()
 }
@@ -265,7 +270,7 @@ pub fn of_interface(name: &str) -> Vec<IpAddr> {
 /// settings name it: being found at an unwanted address is better than not being found.
 fn reached(links: &[Held], advertise: Option<&Advertise>) -> Vec<IpAddr> {
     let named = |held: &Held| match advertise {
-        Some(Advertise::Interface(name)) => held.link == *name,
+        Some(Advertise::Interface(name)) => held.link == *name || is_other_name(name, &held.link),
         Some(Advertise::Address(address)) => held.address == *address,
         None => false,
     };

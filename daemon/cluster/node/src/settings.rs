@@ -17,7 +17,7 @@ use appliance::serial;
 use card::discovery::SourceUrl;
 use card::{Card, Reading};
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 /// The system's own file.
@@ -25,6 +25,12 @@ const SYSTEM: &str = "/etc/bramble/bramble.toml";
 
 /// The default of `image-cleanup`.
 const IMAGE_CLEANUP: u8 = 85;
+
+/// The default of `fallback-dns`: Quad9, which keeps no record of who asks.
+const FALLBACK_DNS: [IpAddr; 2] = [
+    IpAddr::V4(Ipv4Addr::new(9, 9, 9, 9)),
+    IpAddr::V4(Ipv4Addr::new(149, 112, 112, 112)),
+];
 
 /// The sources of settings.
 #[derive(Clone, Debug, Default)]
@@ -60,6 +66,12 @@ pub struct Config {
     pub no_proxy: Option<Vec<String>>,
     /// The usage of the data partition, in percent, from which unused images are removed automatically; 0 disables that.
     pub image_cleanup: u8,
+    /// The bytes that containers can't have, if not the default.
+    pub reserved_memory: Option<u64>,
+    /// The name servers for the time in which the cluster's own is down.
+    pub fallback_dns: Vec<IpAddr>,
+    /// The interface that `[network]` names.
+    pub interface: Option<String>,
     /// The image of BuildKit, if it is not the usual one.
     pub buildkit_image: Option<String>,
     /// Filter of the log, such as `info` or `info,bramble_store=trace`.
@@ -269,6 +281,9 @@ fn filled_in(said: Card, kernels: &str, serial: &str) -> anyhow::Result<Config> 
         registry_authorities: Vec::new(),
         proxy: said.proxy,
         no_proxy: said.no_proxy,
+        reserved_memory: said.reserved_memory.map(|megabytes| u64::from(megabytes) << 20),
+        fallback_dns: said.fallback_dns.unwrap_or_else(|| FALLBACK_DNS.into()),
+        interface: said.network.and_then(|network| network.interface),
         image_cleanup: said.image_cleanup.unwrap_or(IMAGE_CLEANUP),
         buildkit_image: said.buildkit_image,
         log: said.log.unwrap_or_else(|| "info".to_owned()),

@@ -20,6 +20,7 @@ mod restarts;
 mod scenarios;
 mod simulated;
 mod simulation;
+mod system_updates;
 mod updates;
 mod volumes;
 mod whole_apps;

@@ -79,8 +79,11 @@ fn has_replaced_keys(keys: &ClusterKeys) -> bool {
 
 fn format_of_operation(operation: &Operation) -> Format {
     let progress = operation.status.app.as_ref();
-    let is_of_later_backups = match &operation.spec {
-        OperationSpec::Rehearse(_) | OperationSpec::RestoreLost(_) | OperationSpec::RestoreCluster(_) => true,
+    let is_of_later_kind = match &operation.spec {
+        OperationSpec::Rehearse(_)
+        | OperationSpec::RestoreLost(_)
+        | OperationSpec::RestoreCluster(_)
+        | OperationSpec::UpdateSystem(_) => true,
         OperationSpec::RestoreApp(spec) if !spec.snapshots.is_empty() => true,
         spec => !spec.backup_place().is_first(),
     };
@@ -97,7 +100,7 @@ fn format_of_operation(operation: &Operation) -> Format {
         )
     });
     match operation.spec.updated_service() {
-        _ if is_of_later_backups || is_of_later_step => Format::Apps,
+        _ if is_of_later_kind || is_of_later_step => Format::Apps,
         // An earlier release would roll back only the first service.
         Some(_) if progress.is_some_and(|progress| !progress.others.is_empty()) => Format::Apps,
         Some(_) => Format::Upkeep,

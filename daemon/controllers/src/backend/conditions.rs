@@ -112,6 +112,17 @@ impl Backend {
         let undecided = self.runtime.volumes().undecided().into_iter().map(|reason| {
             Condition::new(ConditionKind::VolumeUndecided, reason).advise("switch the managers on")
         });
+        let missing = self
+            .interface
+            .iter()
+            .filter(|name| nix::net::if_::if_nametoindex(name.as_str()).is_err());
+        let missing = missing.map(|name| {
+            let message =
+                format!("the card's [network] is for the interface {name}, which this board does not have");
+            Condition::new(ConditionKind::Settings, message)
+                .advise("correct or remove the key interface in bramble.toml")
+        });
+        let others: Vec<Condition> = undecided.chain(missing).collect();
         let check = async {
             let (reading, node) = (
                 self.condition_cache.reading.clone().lock_owned().await,
@@ -120,7 +131,7 @@ impl Backend {
             let _ = tokio::task::spawn_blocking(move || {
                 let found = in_files(&node);
                 node.conditions
-                    .set(Source::Files, found.into_iter().chain(undecided));
+                    .set(Source::Files, found.into_iter().chain(others));
                 drop(reading);
             })
             .await;

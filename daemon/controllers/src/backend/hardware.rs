@@ -10,6 +10,8 @@ use tokio::time::Instant;
 
 /// The time for which the LED blinks: long enough to walk to the board.
 const BLINK_TIME: Duration = Duration::from_secs(30);
+/// All boards are asked within this time. They then stop together, so no task moves to a board that is about to stop.
+const SHUTDOWN_DELAY: Duration = Duration::from_secs(3);
 
 #[async_trait]
 impl Hardware for Backend {
@@ -23,6 +25,25 @@ impl Hardware for Backend {
 
     async fn change_disk(&self, disk: &str, action: DiskAction) -> Result<(), Error> {
         self.act_on_disk(disk, action).await
+    }
+
+    async fn shut_down(&self) -> Result<(), Error> {
+        let paths = self.node.installer.paths().clone();
+        if !tokio::fs::try_exists(paths.release()).await.unwrap_or(false) {
+            return Err(Error::Unimplemented(
+                "this machine does not run Bramble's image: shut it down yourself".to_owned(),
+            ));
+        }
+        tracing::info!("shutting down at a user's request");
+        tokio::spawn(async move {
+            tokio::time::sleep(SHUTDOWN_DELAY).await;
+            if let Ok(Err(error)) =
+                tokio::task::spawn_blocking(move || appliance::slots::restart::power_off(&paths)).await
+            {
+                tracing::warn!(%error, "shutting down failed");
+            }
+        });
+        Ok(())
     }
 
     async fn restart(&self) -> Result<(), Error> {

@@ -16,7 +16,7 @@ mod references;
 mod registry;
 mod replicated_volumes;
 mod swarm;
-mod updates;
+pub(crate) mod updates;
 mod volumes;
 pub(crate) mod worker;
 

@@ -3,13 +3,19 @@
 use crate::Backend;
 use appliance::slots::Progress;
 use async_trait::async_trait;
+use bytes::Bytes;
+use futures::TryStreamExt as _;
+use model::BundleManifest;
 use server::Error;
 use server::backend::Stream;
-use server::backend::updates::{Manifest, Source, Step, Updates};
+use server::backend::updates::{Source, Step, Updates};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::io::ReaderStream;
 
-fn refused(error: appliance::slots::Error) -> Error {
+const CHUNK_SIZE: usize = 256 << 10;
+
+pub(crate) fn refused(error: appliance::slots::Error) -> Error {
     let text = error.to_string();
     match error {
         appliance::slots::Error::Refused(_) => Error::Unimplemented(text),
@@ -49,12 +55,32 @@ impl Updates for Backend {
         Ok(Box::pin(ReceiverStream::new(steps)))
     }
 
-    async fn bundle_manifest(&self, url: &str) -> Result<Manifest, Error> {
-        let bundle = self.node.installer.look(url).await.map_err(refused)?;
-        Ok(Manifest {
-            compatible: bundle.compatible,
-            version: bundle.version,
-            protocol: bundle.build.as_deref().and_then(model::Protocol::of_bundle),
-        })
+    async fn bundle_manifest(&self, url: &str) -> Result<BundleManifest, Error> {
+        self.node.installer.look(url).await.map(manifest).map_err(refused)
+    }
+
+    async fn keep_bundle(&self, size: Option<u64>, bundle: Stream<Bytes>) -> Result<BundleManifest, Error> {
+        let received = self.node.installer.receive(size, bundle).await.map_err(refused)?;
+        let bundle = received.verify().await.map_err(refused)?;
+        received.keep();
+        Ok(manifest(bundle))
+    }
+
+    async fn kept_bundle(&self) -> Result<Stream<Bytes>, Error> {
+        let file = tokio::fs::File::open(self.node.installer.paths().bundle()).await;
+        let file = file.map_err(|_| {
+            Error::NotFound("this board has restarted, and no longer has the bundle".to_owned())
+        })?;
+        Ok(Box::pin(
+            ReaderStream::with_capacity(file, CHUNK_SIZE).map_err(|error| error.to_string()),
+        ))
+    }
+}
+
+fn manifest(bundle: appliance::slots::rauc::Bundle) -> BundleManifest {
+    BundleManifest {
+        protocol: bundle.build.as_deref().and_then(model::Protocol::of_bundle),
+        compatible: bundle.compatible,
+        version: bundle.version,
     }
 }

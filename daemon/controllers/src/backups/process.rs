@@ -39,8 +39,13 @@ impl Process {
     /// Starts a job.
     pub async fn start(job: &Job) -> Result<Self, Error> {
         let failed = |error: std::io::Error| Error::Internal(format!("starting a backup job: {error}"));
+        let group = fsutil::threads::run_blocking(runtime::memory::background_group)
+            .await
+            .ok()
+            .flatten();
         let mut child = Command::new(PROGRAM)
             .arg("backup-job")
+            .envs(group.map(|group| (backup::job::CONTROL_GROUP, group)))
             // Else memory that its threads have freed stays with each of them.
             .env("MALLOC_ARENA_MAX", "2")
             .stdin(Stdio::piped())

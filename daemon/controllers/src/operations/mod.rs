@@ -11,6 +11,7 @@ mod receive;
 pub(crate) mod runner;
 mod send;
 mod steps;
+mod system;
 
 pub(crate) use steps::Steps;
 

@@ -178,6 +178,7 @@ impl Backend {
                     .cancellable(Box::pin(self.start_containers(&containers)))
                     .await
             }
+            Action::System(step) => Box::pin(self.perform_system_step(context, step)).await,
             Action::RemoveVolumes(volumes) => self.remove_volumes(volumes).await,
             Action::CreateReplicated(..)
             | Action::RemoveReplicated(_)

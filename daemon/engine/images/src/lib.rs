@@ -145,6 +145,11 @@ impl Images {
         }
     }
 
+    /// The board's client of registries.
+    pub fn registry(&self) -> &Registry {
+        &self.registry
+    }
+
     /// The board's settings of registries.
     pub fn registries(&self) -> &Config {
         self.registry.config()

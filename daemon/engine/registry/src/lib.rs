@@ -263,6 +263,15 @@ impl Registry {
         self.at_any_place(reference, ask).await
     }
 
+    /// Requests a file from any web server, through the registries' proxy and with their authorities.
+    ///
+    /// # Errors
+    /// If no server answers. An error status is a response.
+    pub async fn download(&self, url: &str) -> Result<Response, Error> {
+        let http = self.authorizer.client(&trust::Trust::Common).await?;
+        locations::follow(&http, http.get(url)).await
+    }
+
     /// Asks a registry, `host[:port]` or a URL, whether it accepts the credentials.
     ///
     /// # Errors

@@ -21,6 +21,8 @@ pub struct Config {
     pub registries: images::Config,
     /// Named or counted things of this board that services can reserve.
     pub generic_resources: Vec<model::GenericResource>,
+    /// The bytes of memory that containers can't have.
+    pub reserved_memory: u64,
     /// TCP ports that the settings choose for the web page and the Engine API.
     pub chosen_ports: Vec<u16>,
     /// True if this board only votes, and runs nothing.

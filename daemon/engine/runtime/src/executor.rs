@@ -77,6 +77,10 @@ impl Runtime {
         if let Ok(Err(error)) = run_blocking(move || docker_layout::make(&state)).await {
             tracing::warn!(%error, "creating Docker's folder layout failed: cAdvisor won't show container names");
         }
+        let reserve = config.reserved_memory;
+        if let Ok(Err(error)) = run_blocking(move || crate::memory::limit_containers(reserve)).await {
+            tracing::warn!(%error, "limiting the containers' memory failed: they can take the system's reserve too");
+        }
         let state = config.state_dir.clone();
         let events = Arc::new(EventLog::default());
         let published = events.clone();

@@ -1,7 +1,7 @@
 //! The description of this board for managers.
 
 use crate::config::Config;
-use crate::oci;
+use crate::{memory, oci};
 use model::{
     EngineDescription, NodeDescription, Platform, PluginDescription, Protocol, Resources, TRIAL_LABEL,
 };
@@ -9,9 +9,8 @@ use volumes::Volumes;
 
 /// Describes this board.
 pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
-    let memory = nix::sys::sysinfo::sysinfo()
-        .ok()
-        .and_then(|info| i64::try_from(info.ram_total()).ok());
+    let memory = memory::total()
+        .and_then(|total| i64::try_from(memory::for_containers(total, config.reserved_memory)).ok());
     let cpus = std::thread::available_parallelism()
         .ok()
         .and_then(|count| i64::try_from(count.get()).ok());

@@ -29,6 +29,7 @@ mod layers;
 mod local;
 mod locks;
 mod logs;
+pub mod memory;
 mod oci;
 mod oci_runtime;
 mod oom;

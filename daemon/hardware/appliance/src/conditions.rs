@@ -50,6 +50,8 @@ pub enum Source {
     Paths,
     /// The floating address.
     Floating,
+    /// The containers' memory.
+    Memory,
     /// The card's systems, and what the state folder keeps.
     Files,
 }

@@ -14,6 +14,7 @@ pub mod card_file;
 pub mod conditions;
 pub mod confirm;
 pub mod led;
+pub mod name_servers;
 mod other_files;
 pub mod report;
 pub mod sensors;

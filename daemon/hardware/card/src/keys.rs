@@ -46,8 +46,11 @@ pub(crate) const LABEL: &str = "a text in quotes, such as ssd = \"true\"";
 /// The key of the discovery sources.
 pub(crate) const DISCOVERY: &str = "discovery";
 
+/// The key of the fallback name servers.
+pub(crate) const FALLBACK_DNS: &str = "fallback-dns";
+
 /// Every key but labels.
-pub(crate) const KEYS: [Key; 39] = [
+pub(crate) const KEYS: [Key; 41] = [
     text(
         "",
         "cluster",
@@ -218,6 +221,24 @@ pub(crate) const KEYS: [Key; 39] = [
         Take::Texts(|card, text| {
             let is_entry = !text.is_empty() && !text.contains([',', ' ', '@']);
             add(&mut card.no_proxy, is_entry, || text.to_ascii_lowercase())
+        }),
+    ),
+    key(
+        "",
+        "reserved-memory",
+        "a number of megabytes from 0 to 65536",
+        Take::Number(|card, number| {
+            let megabytes = u32::try_from(number).unwrap_or(u32::MAX);
+            put(&mut card.reserved_memory, megabytes <= 65536, || megabytes)
+        }),
+    ),
+    key(
+        "",
+        FALLBACK_DNS,
+        "a list of addresses such as [\"9.9.9.9\"], or [] for none",
+        Take::Texts(|card, text| {
+            text.parse()
+                .is_ok_and(|address| add(&mut card.fallback_dns, true, || address))
         }),
     ),
     text(

@@ -66,6 +66,10 @@ pub struct Card {
     pub no_proxy: Option<Vec<String>>,
     /// The part of the data partition, in percent, from which on unused images are removed; 0: they are not.
     pub image_cleanup: Option<u8>,
+    /// The megabytes that containers can't have.
+    pub reserved_memory: Option<u32>,
+    /// The name servers for the time in which the cluster's own is down.
+    pub fallback_dns: Option<Vec<IpAddr>>,
     /// The image of BuildKit.
     pub buildkit_image: Option<String>,
     /// `kind=name` or `kind=number`.
@@ -195,6 +199,8 @@ impl Card {
             insecure_registries: over.insecure_registries.or(self.insecure_registries),
             proxy: over.proxy.or(self.proxy),
             no_proxy: over.no_proxy.or(self.no_proxy),
+            reserved_memory: over.reserved_memory.or(self.reserved_memory),
+            fallback_dns: over.fallback_dns.or(self.fallback_dns),
             image_cleanup: over.image_cleanup.or(self.image_cleanup),
             buildkit_image: over.buildkit_image.or(self.buildkit_image),
             generic_resources: over.generic_resources.or(self.generic_resources),

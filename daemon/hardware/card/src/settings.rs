@@ -103,6 +103,10 @@ impl Reader<'_> {
         if matches!(key.take, Take::Sources) {
             self.card.discovery.get_or_insert_default();
         }
+        // An empty list replaces the default.
+        if key.name == crate::keys::FALLBACK_DNS {
+            self.card.fallback_dns.get_or_insert_default();
+        }
         match (&key.take, value.get_ref()) {
             (Take::Texts(_) | Take::Sources, DeValue::Array(list)) => {
                 for entry in list.iter() {

@@ -82,6 +82,8 @@ kinds! {
     Hot = "hot", Warning;
     /// The card shows wear.
     CardWorn = "card-worn", Warning;
+    /// The board's containers keep waiting for memory.
+    MemoryPressure = "memory-pressure", Warning;
     /// A data disk of the board is not plugged in, or was ejected.
     DiskMissing = "disk-missing", Critical;
     /// A data disk has failed, or shows signs of it.
@@ -174,6 +176,12 @@ kinds! {
     RehearsalFailed = "rehearsal-failed", Warning;
     /// Volumes have files and no backup.
     NoBackup = "no-backup", Hint;
+    /// There is a newer release of Bramble.
+    ReleaseAvailable = "release-available", Hint;
+    /// The look for a newer release failed.
+    ReleaseCheckFailed = "release-check-failed", Hint;
+    /// The automatic installation of the latest release failed.
+    ReleaseFailed = "release-failed", Warning;
     /// An order of a route's certificate failed, or no certificate can be issued at present.
     CertificateFailed = "certificate-failed", Warning;
     /// A route's certificate is near its end, or has expired.

@@ -1,7 +1,8 @@
 //! Steps of operations. Every step is idempotent: a new leader asks for the current one again.
 
 use crate::{
-    BackupOutput, BackupStep, Labels, NodeId, OperationId, ReplicatedVolumeSpec, ServiceId, VolumeId,
+    BackupOutput, BackupStep, Labels, NodeId, OperationId, ReplicatedVolumeSpec, ServiceId, SystemStep,
+    VolumeId,
 };
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
@@ -66,6 +67,8 @@ pub enum Action {
     RemoveVolumes(Vec<String>),
     /// Removes these nodes from the cluster, unless they are up.
     RemoveNodes(Vec<NodeId>),
+    /// Works on the board's system.
+    System(SystemStep),
 }
 
 /// Volumes whose files are copied.

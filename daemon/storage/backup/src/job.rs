@@ -29,6 +29,11 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
 /// Processors that a job uses at most. For each it reads and compresses a part of a file in memory.
 const PROCESSORS: usize = 2;
+/// The variable with the folder of the control group that a job moves into.
+pub const CONTROL_GROUP: &str = "BRAMBLE_JOB_CGROUP";
+/// The weight that every container has, and the job's.
+const USUAL_WEIGHT: u32 = 100;
+const IDLE_WEIGHT: u32 = 5;
 /// The lowest priority.
 const IDLE: i32 = 19;
 
@@ -178,9 +183,9 @@ fn obey(mut moment: Moment, orders: &Receiver<Vec<u8>>) -> Result<Vec<Saved>, Er
                 Order::Prepare => moment.prepare().map(|()| Vec::new())?,
                 Order::ReadPaused => {
                     // The threads of the pass inherit this thread's priority.
-                    let _ = setpriority_process(None, 0);
+                    set_priority(0, USUAL_WEIGHT);
                     let read = moment.read_paused();
-                    let _ = setpriority_process(None, IDLE);
+                    set_priority(IDLE, IDLE_WEIGHT);
                     read?
                 }
                 Order::Finish(reasons) => return moment.finish(&reasons),
@@ -273,9 +278,23 @@ fn write_line(line: &Value) -> Result<(), Error> {
     written.map_err(|error| Error::Failed(format!("reporting to the daemon: {error}")))
 }
 
+fn write_to_group(file: &str, value: u32) {
+    if let Some(group) = std::env::var_os(CONTROL_GROUP) {
+        let _ = std::fs::write(std::path::Path::new(&group).join(file), value.to_string());
+    }
+}
+
+/// The niceness only counts within a control group, and the weights between groups.
+fn set_priority(niceness: i32, weight: u32) {
+    let _ = setpriority_process(None, niceness);
+    write_to_group("cpu.weight", weight);
+    write_to_group("io.weight", weight);
+}
+
 /// None of this is needed for the job itself.
 fn yield_to_others() {
-    let _ = setpriority_process(None, IDLE);
+    write_to_group("cgroup.procs", std::process::id());
+    set_priority(IDLE, IDLE_WEIGHT);
     let _ = std::fs::write("/proc/self/oom_score_adj", "900");
     if let Ok(all) = sched_getaffinity(Some(getpid())) {
         let mut some = CpuSet::new();

@@ -15,4 +15,6 @@ pub trait Hardware: Send + Sync {
     async fn change_disk(&self, disk: &str, action: DiskAction) -> Result<(), Error>;
     /// Reboots the board.
     async fn restart(&self) -> Result<(), Error>;
+    /// Switches the board off in a few seconds, in which it still passes the same request on to other boards.
+    async fn shut_down(&self) -> Result<(), Error>;
 }

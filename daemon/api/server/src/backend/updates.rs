@@ -4,7 +4,7 @@ use super::Stream;
 use crate::Error;
 use async_trait::async_trait;
 use bytes::Bytes;
-use serde::Serialize;
+use model::BundleManifest;
 
 /// Progress of an installation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,24 +30,15 @@ pub enum Source {
     },
 }
 
-/// The manifest of a bundle.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub struct Manifest {
-    /// The boards that it is for.
-    pub compatible: String,
-    /// Its version.
-    pub version: Option<String>,
-    /// The protocol version of its daemon; absent before version 2.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub protocol: Option<model::Protocol>,
-}
-
 /// Installs images on this board.
 #[async_trait]
 pub trait Updates: Send + Sync {
     /// Takes a bundle for this board; then installs it and restarts the board.
     async fn install(&self, bundle: Source) -> Result<Stream<Step>, Error>;
     /// The manifest of the bundle at a URL, if it is for this board.
-    async fn bundle_manifest(&self, url: &str) -> Result<Manifest, Error>;
+    async fn bundle_manifest(&self, url: &str) -> Result<BundleManifest, Error>;
+    /// Verifies a bundle of so many bytes, and keeps it for an operation.
+    async fn keep_bundle(&self, size: Option<u64>, bundle: Stream<Bytes>) -> Result<BundleManifest, Error>;
+    /// The bundle that this board keeps.
+    async fn kept_bundle(&self) -> Result<Stream<Bytes>, Error>;
 }

@@ -339,6 +339,18 @@ pub fn volume_changes(volume: &str, known: Bytes) -> Call<Stream<Bytes>> {
         .stream()
 }
 
+/// The bundle that a node keeps for a system update.
+pub fn kept_bundle() -> Call<Stream<Bytes>> {
+    Call::new(Method::GET, "/bramble/board/bundle").stream()
+}
+
+/// The manifest of the bundle at a URL, whose signature the node verifies.
+pub fn bundle_manifest(url: &str) -> Call<model::BundleManifest> {
+    Call::new(Method::GET, "/bramble/board/update")
+        .query("remote", url)
+        .json()
+}
+
 /// The entries on a node's card.
 pub fn history(filter: &HistoryFilter) -> Call<HistoryPage> {
     Call::new(Method::GET, BOARD_HISTORY)

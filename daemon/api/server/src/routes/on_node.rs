@@ -20,6 +20,8 @@ pub(crate) fn routes() -> Router<ApiState> {
         .route("/bramble/nodes/{id}/disks/{disk}", post(answer))
         .route("/bramble/nodes/{id}/checkup", post(answer))
         .route("/bramble/nodes/{id}/restart", post(answer))
+        .route("/bramble/nodes/{id}/shutdown", post(answer))
+        .route("/bramble/nodes/{id}/bundle", post(answer))
         .route("/bramble/nodes/{id}/update", post(answer))
         .route("/bramble/nodes/{id}/backup", post(answer))
         .route("/bramble/nodes/{id}/repository/{*file}", any(answer))
@@ -30,6 +32,7 @@ fn of_this_board() -> Router<ApiState> {
     Router::new()
         .route("/bramble/board/blink", post(blink))
         .route("/bramble/board/restart", post(restart))
+        .route("/bramble/board/shutdown", post(shut_down))
         .merge(disks::routes())
         .merge(diagnostics::routes())
         .merge(updates::routes())
@@ -65,5 +68,10 @@ async fn blink(State(state): State<ApiState>) -> StatusCode {
 
 async fn restart(State(state): State<ApiState>) -> Result<StatusCode, HttpError> {
     state.backend.restart().await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn shut_down(State(state): State<ApiState>) -> Result<StatusCode, HttpError> {
+    state.backend.shut_down().await?;
     Ok(StatusCode::NO_CONTENT)
 }

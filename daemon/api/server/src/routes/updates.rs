@@ -1,9 +1,11 @@
 //! Installing an image on this board: `POST /bramble/board/update`. The body is the bundle, or `?remote=URL` says where the board finds it
 //! (as Docker's `POST /build?remote=`), and `&bundle-version=` which version must be there. The answer is lines of JSON, as a pull's.
 //! `GET /bramble/board/update?remote=URL` tells what is there. Docker has no such routes.
+//!
+//! `POST /bramble/board/bundle` leaves a bundle on this board for an operation, and other boards fetch it by `GET`.
 
 use crate::Error;
-use crate::backend::updates::{Manifest, Source, Step};
+use crate::backend::updates::{Source, Step};
 use crate::state::ApiState;
 use axum::extract::{Request, State};
 use axum::response::Response;
@@ -13,11 +15,14 @@ use futures::StreamExt as _;
 use httpd::body::{self, incoming};
 use httpd::json_lines::{error_line, line, lines};
 use httpd::{HttpError, Query};
+use model::BundleManifest;
 use serde_json::{Value, json};
 
-/// The route, which every board answers for itself.
+/// The routes, which every board answers for itself.
 pub(crate) fn routes() -> Router<ApiState> {
-    Router::new().route("/bramble/board/update", post(install).get(look))
+    Router::new()
+        .route("/bramble/board/update", post(install).get(look))
+        .route("/bramble/board/bundle", post(keep).get(kept))
 }
 
 async fn install(
@@ -41,9 +46,23 @@ async fn install(
     }))))
 }
 
-async fn look(State(state): State<ApiState>, query: Query) -> Result<Json<Manifest>, HttpError> {
+async fn look(State(state): State<ApiState>, query: Query) -> Result<Json<BundleManifest>, HttpError> {
     let url = query.text_or_empty("remote");
     Ok(Json(state.backend.bundle_manifest(url).await?))
+}
+
+async fn keep(State(state): State<ApiState>, request: Request) -> Result<Json<BundleManifest>, HttpError> {
+    let size = body::announced(request.headers());
+    Ok(Json(
+        state
+            .backend
+            .keep_bundle(size, incoming(request.into_body()))
+            .await?,
+    ))
+}
+
+async fn kept(State(state): State<ApiState>) -> Result<Response, HttpError> {
+    Ok(Response::new(body::stream(state.backend.kept_bundle().await?)))
 }
 
 fn progress(step: &Step) -> Value {

@@ -2,47 +2,63 @@
 
 mod show;
 
-use anyhow::bail;
-use clap::Args;
+use clap::{ArgGroup, Args};
 use client::ApiClient;
 use client::Host;
+use model::AppUpdateMode;
 use show::ShowUpdate;
 use std::path::PathBuf;
-use workflows::update::{Rollout, Source};
+use workflows::update::{Options, Rollout, Source, latest_release, release_policy, set_release_policy};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  bramble update --bundle bramble.raucb --dry-run          show what would be done
+  bramble update --latest --dry-run                        show the latest release, and the boards that lack it
+  bramble update --latest                                  install the latest release
+  bramble update --releases auto --window 'Sun 03:00-05:00 Europe/Berlin'
+                                                           install new releases by themselves
   bramble update --bundle bramble.raucb                    update the cluster that this board is in
   bramble update --bundle bramble.raucb --context home.dockercontext
                                                            the same from your own computer
-  bramble update --url https://example.org/bramble.raucb   boards download the bundle from the URL
+  bramble update --url https://example.org/bramble.raucb   one board downloads the bundle from the URL
 
-A bundle is a system image for the boards, built by image/bundle. The server for --url must support range
-requests.
+A bundle is a system image for the boards: a release's, or one from image/bundle. The server for --url must
+support range requests.
 
-Boards are updated one at a time: first workers, then managers, the leader last. Each board is drained,
-installs the bundle next to its running system, and reboots into the new system. It runs services again once
-it has rejoined the cluster and is healthy. Otherwise it rolls back to its old system automatically.
-Machines that do not run Bramble's image are named and skipped.
+All boards first write the bundle next to their running system. Then they restart one at a time: workers,
+managers, the leader last. Each board is drained for that, and runs services again once it has rejoined the
+cluster and is healthy. Otherwise it rolls back to its old system automatically. Machines that do not run
+Bramble's image are named and skipped.
 
-The first failure stops the update; boards that are already updated keep the new system. To resume after a
-failure or an interruption, run the same command again. A board that was drained before stays drained.";
+The managers carry on if this command ends. The first failure stops the update; boards that are already
+updated keep the new system. To resume, run the same command again.";
 
 /// `bramble update`
 #[derive(Args)]
+#[command(group(ArgGroup::new("source").args(["bundle", "url", "latest"]).conflicts_with("settings")))]
+#[command(group(ArgGroup::new("settings").args(["releases", "window", "releases_url"]).multiple(true)))]
+#[command(group(ArgGroup::new("task").args(["bundle", "url", "latest", "releases", "window", "releases_url"]).multiple(true).required(true)))]
 pub struct Update {
     /// Bundle to install, a file on this computer.
-    #[arg(
-        long,
-        value_name = "FILE",
-        required_unless_present = "url",
-        conflicts_with = "url"
-    )]
+    #[arg(long, value_name = "FILE")]
     bundle: Option<PathBuf>,
-    /// Bundle to install, at an http:// or https:// URL that every board can reach.
+    /// Bundle to install, at an http:// or https:// URL that the boards can reach.
     #[arg(long, value_name = "URL")]
     url: Option<String>,
+    /// Install the latest release.
+    #[arg(long)]
+    latest: bool,
+    /// Install the bundle even if it is older than a board's system.
+    #[arg(long, conflicts_with = "settings")]
+    allow_older: bool,
+    /// What to do about new releases, which the cluster looks for daily [default: unchanged, or notify].
+    #[arg(long, value_name = "MODE", value_parser = ["off", "notify", "auto"])]
+    releases: Option<String>,
+    /// Times at which an automatic update may begin [default: unchanged, or 03:00-05:00 UTC].
+    #[arg(long)]
+    window: Option<String>,
+    /// URL of the latest release's bundle; "" for the one that the boards' image names.
+    #[arg(long, value_name = "URL")]
+    releases_url: Option<String>,
     /// Cluster to update: a file from `bramble context create`, with the admin role.
     #[arg(long, value_name = "FILE")]
     context: Option<PathBuf>,
@@ -50,10 +66,10 @@ pub struct Update {
     #[arg(long, value_name = "HOST")]
     host: Option<String>,
     /// Timeout for each step on one board, in minutes.
-    #[arg(long, value_name = "MINUTES", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "MINUTES", default_value_t = model::UPDATE_STEP_MINUTES, value_parser = clap::value_parser!(u64).range(1..))]
     timeout: u64,
     /// Show what would be done, without changing anything.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "settings")]
     dry_run: bool,
 }
 
@@ -68,11 +84,16 @@ pub(crate) async fn run(arguments: &Update) -> anyhow::Result<()> {
     let source = match (&arguments.url, &arguments.bundle) {
         (Some(url), _) => Source::Url(url.clone()),
         (None, Some(file)) => Source::File(file.clone()),
-        (None, None) => bail!("specify the bundle with --bundle FILE or --url URL"),
+        (None, None) if arguments.latest => latest_release(&api_client).await?,
+        (None, None) => return set_policy(&api_client, arguments).await,
     };
-    let (rollout, plan) = Rollout::prepare(&api_client, source.clone(), arguments.timeout).await?;
+    let options = Options {
+        minutes: arguments.timeout,
+        allow_older: arguments.allow_older,
+    };
+    let (rollout, plan) = Rollout::prepare(&api_client, source.clone(), options).await?;
     println!("{source}: version {} for {}", plan.version, plan.compatible);
-    if is_here {
+    if is_here && !rollout.is_operation() {
         println!(
             "This command exits when this board reboots. Run it again then, or the board stays drained and \
              takes no tasks."
@@ -87,12 +108,42 @@ pub(crate) async fn run(arguments: &Update) -> anyhow::Result<()> {
         }
         return Ok(());
     }
-    rollout.finish(&api_client, &mut ShowUpdate::new()).await?;
+    if !plan.boards.is_empty() || plan.is_unfinished {
+        Box::pin(rollout.finish(&api_client, &mut ShowUpdate::new())).await?;
+    }
     let other = if plan.skipped.is_empty() { "" } else { "other " };
     for sentence in &plan.skipped {
         println!("{sentence}");
     }
     println!("all {other}boards run {}", plan.version);
+    Ok(())
+}
+
+async fn set_policy(api_client: &ApiClient, arguments: &Update) -> anyhow::Result<()> {
+    let given = [
+        (model::RELEASES_MODE, &arguments.releases),
+        (model::RELEASES_WINDOW, &arguments.window),
+        (model::RELEASES_URL, &arguments.releases_url),
+    ];
+    let labels: Vec<(&str, &str)> = given
+        .iter()
+        .filter_map(|(name, value)| Some((*name, value.as_deref()?)))
+        .collect();
+    set_release_policy(api_client, &labels).await?;
+    let policy = release_policy(api_client).await?;
+    match (policy.mode, &policy.url) {
+        (AppUpdateMode::Off, _) => println!("The cluster does not look for new releases."),
+        (_, None) => {
+            println!("The boards' image names no source of releases: set one with --releases-url URL.")
+        }
+        (AppUpdateMode::Notify, Some(url)) => {
+            println!("The cluster looks at {url} daily, and tells you of a new release.")
+        }
+        (AppUpdateMode::Auto, Some(url)) => println!(
+            "The cluster looks at {url} daily, and installs a new release in the window {}.",
+            policy.window
+        ),
+    }
     Ok(())
 }
 

@@ -28,10 +28,7 @@ impl ShowUpdate {
         let news = what.split(':').next().unwrap_or(what).to_owned();
         if self.said.get(name) != Some(&news) {
             self.said.insert(name.to_owned(), news);
-            match name {
-                "" => println!("{what}"),
-                name => println!("{name}: {what}"),
-            }
+            println!("{name}: {what}");
         }
     }
 
@@ -71,9 +68,12 @@ impl Follower for ShowUpdate {
     }
 
     fn note(&mut self, text: &str) {
-        // Below the table, which is drawn anew after it.
-        self.standing = 0;
-        self.line("", text);
+        if self.said.get("").is_none_or(|said| said != text) {
+            // Below the table, which is drawn anew after it.
+            self.standing = 0;
+            self.said.insert(String::new(), text.to_owned());
+            println!("{text}");
+        }
     }
 }
 

@@ -80,6 +80,9 @@ fn next_step(view: &View<'_>, condition: &Condition) -> Option<(String, &'static
     let app = service.map(|service| service.spec.stack().unwrap_or(&service.spec.name));
     Some(match (condition.kind, subject.kind) {
         (Kind::ManagerLost, _) if view.is_admin() => (link(&["boards", "takeover"]), "Take over …"),
+        (Kind::ReleaseAvailable | Kind::ReleaseFailed, _) if view.is_admin() => {
+            (link(&["boards", "update"]), "Update …")
+        }
         (Kind::Full, _) => (link(&["storage"]), "Free space"),
         (Kind::DiskMissing | Kind::DiskFailing | Kind::DiskFull | Kind::DiskConflict, _) => {
             (link(&["storage"]), "See the disks")

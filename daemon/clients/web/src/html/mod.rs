@@ -88,7 +88,7 @@ pub(crate) fn place(
         }
         ("add", _) if view.may_deploy() => add::place(view, &apps, rest),
         // Update errors contain the bundle's URL, which may include a password.
-        ("boards", ["update"]) if view.is_admin() => Some(update::place(update)),
+        ("boards", ["update"]) if view.is_admin() => Some(update::place(view, update)),
         ("boards", _) => boards::place(view, &apps, rest, days),
         ("storage", []) => Some(storage::place(view, &apps)),
         ("storage", [name]) => volume::place(view, &apps, name),

@@ -1,17 +1,32 @@
 //! Updating the boards' systems.
 
 use super::parts::head;
-use crate::update::Progress;
+use crate::update::{LATEST, Progress};
+use crate::view::View;
 use maud::{Markup, html};
+use model::{Condition, ConditionKind};
 use workflows::update::Plan;
 
-/// The place for administrators. `last`: the running or most recent update.
-pub(crate) fn place(last: Option<&Progress>) -> Markup {
+/// The place for administrators. `own`: the update that this board is performing, or has failed to hand over.
+pub(crate) fn place(view: &View<'_>, own: Option<&Progress>) -> Markup {
+    let of_managers = Progress::of_operation(&view.state.operations, &view.state.nodes);
+    let running = of_managers.as_ref().filter(|progress| progress.ended.is_none());
+    let last = running.or(own).or(of_managers.as_ref());
+    let mut conditions = view.state.conditions.iter();
+    let release = conditions.find(|one| {
+        matches!(
+            one.kind,
+            ConditionKind::ReleaseAvailable | ConditionKind::ReleaseFailed
+        )
+    });
     let is_under_way = last.is_some_and(|last| last.ended.is_none());
     html! {
         (head("Update the boards", Some(("#/boards", "Boards")), html! {}))
         @if let Some(last) = last { (progress(last)) }
-        @if !is_under_way { (form()) }
+        @if !is_under_way {
+            @if let Some(release) = release { (latest(release)) }
+            (form())
+        }
     }
 }
 
@@ -28,6 +43,17 @@ fn progress(progress: &Progress) -> Markup {
             }
         }
         @if progress.ended.is_none() && !progress.note.is_empty() { p.quiet { (progress.note) } }
+    }
+}
+
+fn latest(release: &Condition) -> Markup {
+    html! {
+        form.fields #latest method="post" action="/update" {
+            p { (release.message) "." }
+            input type="hidden" name="url" value=(LATEST);
+            button.first name="act" value="check" { "Install it …" }
+            div data-result data-own {}
+        }
     }
 }
 

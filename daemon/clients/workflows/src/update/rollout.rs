@@ -1,19 +1,18 @@
 //! A rolling update of a cluster's boards.
 
-use super::cluster_info;
+use super::boards::{BoardProgress, version};
+use super::by_client::Run;
 use super::manifest::Manifest;
 use super::source::Source;
-use super::step::{
-    Cluster, ClusterNode, Progress, Step, blockers, explain_stop, next_step, protocol_blocker, skipped,
-};
+use super::{cluster_info, operation};
 use anyhow::bail;
 use client::ApiClient;
-use model::Availability;
+use model::{OperationId, Protocol, RolloutProgress, UPDATE_STEP_MINUTES};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use spec::rollout::{Cluster, blockers, downgrade_blocker, protocol_blocker, skipped};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// How often the cluster is polled.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -24,10 +23,34 @@ pub struct Rollout {
     pub(super) source: Source,
     pub(super) manifest: Manifest,
     /// IDs of the services that already lacked tasks when the update started.
-    before: BTreeSet<String>,
+    pub(super) before: BTreeSet<String>,
     /// Minutes that each step may take on one board.
     pub(super) minutes: u64,
-    pub(super) progress: Progress,
+    pub(super) progress: RolloutProgress,
+    /// True if the managers can carry it out.
+    #[serde(skip)]
+    is_operation: bool,
+    /// The operation that is installing this version already.
+    #[serde(skip)]
+    running: Option<OperationId>,
+}
+
+/// A user's choices.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// The timeout for each step on one board.
+    pub minutes: u64,
+    /// True if the bundle may be older than a board's system.
+    pub allow_older: bool,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            minutes: UPDATE_STEP_MINUTES,
+            allow_older: false,
+        }
+    }
 }
 
 /// What an update would do.
@@ -39,23 +62,12 @@ pub struct Plan {
     pub compatible: String,
     /// The boards to update, in order, with their current versions.
     pub boards: Vec<(String, String)>,
+    /// True if an earlier update has left a board drained, or is still under way.
+    pub is_unfinished: bool,
     /// Warnings to show before the update starts.
     pub warnings: Vec<String>,
     /// A sentence for each machine that does not run Bramble's image, and is left alone.
     pub skipped: Vec<String>,
-}
-
-/// A board during an update.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BoardProgress {
-    /// Its host name.
-    pub name: String,
-    /// Its role in the cluster.
-    pub role: &'static str,
-    /// The version that it runs.
-    pub version: String,
-    /// The step that is being taken, or its state.
-    pub state: String,
 }
 
 /// Observes an update.
@@ -69,14 +81,14 @@ pub trait Follower {
 }
 
 impl Rollout {
-    /// Checks the bundle, and that the cluster can be updated. `minutes`: the timeout for each step on one board.
+    /// Checks the bundle, and that the cluster can be updated.
     ///
     /// # Errors
     /// If something blocks the update.
     pub async fn prepare(
         api_client: &ApiClient,
         source: Source,
-        minutes: u64,
+        Options { minutes, allow_older }: Options,
     ) -> anyhow::Result<(Self, Plan)> {
         let manifest = source.manifest(api_client).await?;
         let lacking = cluster_info::lacking(api_client).await?;
@@ -84,7 +96,11 @@ impl Rollout {
         let cluster = cluster_info::look(api_client, &before).await?;
         let mut blockers = blockers(&cluster, &manifest.version);
         blockers.extend(protocol_blocker(&cluster, manifest.protocol));
-        if !blockers.is_empty() {
+        blockers.extend(downgrade_blocker(&cluster, &manifest.version).filter(|_| !allow_older));
+        let is_operation = manifest.protocol >= Some(Protocol::V3)
+            && cluster.boards.iter().all(|board| board.protocol >= Protocol::V3);
+        let running = operation::running(api_client, &manifest.version).await?;
+        if !blockers.is_empty() && running.is_none() {
             bail!("the update was not started:\n  {}", blockers.join("\n  "));
         }
         let boards = cluster.in_update_order().into_iter();
@@ -93,7 +109,8 @@ impl Rollout {
             version: manifest.version.clone(),
             compatible: manifest.compatible.clone(),
             boards: boards.map(|board| (board.name.clone(), version(board))).collect(),
-            warnings: warnings(api_client, &cluster).await?,
+            is_unfinished: running.is_some() || cluster.boards.iter().any(|board| board.mark.is_some()),
+            warnings: warnings(api_client, &cluster, is_operation).await?,
             skipped: skipped(&cluster),
         };
         let rollout = Self {
@@ -101,7 +118,9 @@ impl Rollout {
             manifest,
             before,
             minutes,
-            progress: Progress::default(),
+            progress: RolloutProgress::default(),
+            is_operation,
+            running,
         };
         Ok((rollout, plan))
     }
@@ -114,8 +133,28 @@ impl Rollout {
     /// Prepares a saved update for resuming: boards that had received the bundle may have lost it in the interruption.
     #[must_use]
     pub fn interrupted(mut self) -> Self {
-        self.progress.interrupt();
+        self.progress.away.extend(self.progress.sent.keys().cloned());
         self
+    }
+
+    /// True if the managers carry the update out, so that no client has to stay.
+    pub fn is_operation(&self) -> bool {
+        self.is_operation || self.running.is_some()
+    }
+
+    /// Hands the update to the managers, if [`Self::is_operation`].
+    ///
+    /// # Errors
+    /// If the bundle or the update is refused.
+    pub async fn hand_over(
+        &self,
+        api_client: &ApiClient,
+        follower: &mut dyn Follower,
+    ) -> anyhow::Result<OperationId> {
+        match &self.running {
+            Some(id) => Ok(id.clone()),
+            None => operation::start(api_client, self, follower).await,
+        }
     }
 
     /// Runs the update to its end.
@@ -123,23 +162,33 @@ impl Rollout {
     /// # Errors
     /// A board that could not be updated, and the reason.
     pub async fn finish(self, api_client: &ApiClient, follower: &mut dyn Follower) -> anyhow::Result<()> {
-        let run = Run {
+        if !self.is_operation() {
+            return Run::new(api_client, self, follower).finish().await;
+        }
+        let id = self.hand_over(api_client, follower).await?;
+        follower.note(&format!(
+            "The managers carry on if this command ends. To stop them: bramble operation cancel {id}"
+        ));
+        operation::follow(
             api_client,
-            rollout: self,
+            &id,
+            Duration::from_secs(self.minutes.saturating_mul(60)),
             follower,
-            kept: None,
-            waiting: None,
-        };
-        run.finish().await
+        )
+        .await
     }
 }
 
 /// Warnings to show before the update starts.
-async fn warnings(api_client: &ApiClient, cluster: &Cluster) -> anyhow::Result<Vec<String>> {
+async fn warnings(
+    api_client: &ApiClient,
+    cluster: &Cluster,
+    is_operation: bool,
+) -> anyhow::Result<Vec<String>> {
     let swarm: Value = api_client.get("/swarm").await?;
     let locked = swarm["Spec"]["EncryptionConfig"]["AutoLockManagers"].as_bool() == Some(true);
     let alone = cluster.boards.iter().filter(|board| board.manager).count() == 1;
-    let begun = cluster.boards.iter().any(|board| board.mark.is_some());
+    let begun = !is_operation && cluster.boards.iter().any(|board| board.mark.is_some());
     let all = [
         (
             begun,
@@ -159,191 +208,4 @@ async fn warnings(api_client: &ApiClient, cluster: &Cluster) -> anyhow::Result<V
     ];
     let said = all.into_iter().filter(|(is_so, _)| *is_so);
     Ok(said.map(|(_, text)| text.to_owned()).collect())
-}
-
-fn role(board: &ClusterNode) -> &'static str {
-    match (board.leader, board.manager) {
-        (true, _) => "leader",
-        (_, true) => "manager",
-        _ => "worker",
-    }
-}
-
-fn version(board: &ClusterNode) -> String {
-    board.version.clone().unwrap_or_else(|| "-".to_owned())
-}
-
-/// The state of a board that is not being updated right now.
-fn rest(board: &ClusterNode, wanted: &str) -> String {
-    let mut words = match (board.is_at(wanted), board.ready) {
-        _ if board.version.is_none() => "skipped, does not run Bramble's image".to_owned(),
-        (true, _) => "up to date".to_owned(),
-        (false, true) => "pending".to_owned(),
-        (false, false) => "offline".to_owned(),
-    };
-    if board.mark.is_none() && board.availability != Availability::Active {
-        words.push_str(match board.availability {
-            Availability::Drain => ", drained",
-            _ => ", paused",
-        });
-    }
-    words
-}
-
-/// All boards, in update order. `now`: the ID of the board being updated, and its current step.
-pub(super) fn boards(cluster: &Cluster, wanted: &str, now: Option<(&str, &str)>) -> Vec<BoardProgress> {
-    let boards = cluster.in_update_order().into_iter();
-    let progress = |board: &ClusterNode| BoardProgress {
-        name: board.name.clone(),
-        role: role(board),
-        version: version(board),
-        state: match now {
-            Some((id, doing)) if id == board.id => doing.to_owned(),
-            _ => rest(board, wanted),
-        },
-    };
-    boards.map(progress).collect()
-}
-
-/// A running update.
-pub(super) struct Run<'a> {
-    pub api_client: &'a ApiClient,
-    pub rollout: Rollout,
-    pub follower: &'a mut dyn Follower,
-    /// The progress that the follower last saved.
-    kept: Option<Progress>,
-    /// The step being waited for, and since when.
-    waiting: Option<(Step, Instant)>,
-}
-
-impl Run<'_> {
-    async fn finish(mut self) -> anyhow::Result<()> {
-        let mut silent: Option<Instant> = None;
-        loop {
-            let cluster = match cluster_info::look(self.api_client, &self.rollout.before).await {
-                Ok(cluster) => cluster,
-                // The manager that serves the request may be the board that is rebooting.
-                Err(error) if silent.get_or_insert_with(Instant::now).elapsed() < self.timeout() => {
-                    self.follower.note(&format!("waiting for the cluster: {error:#}"));
-                    tokio::time::sleep(CHECK_INTERVAL).await;
-                    continue;
-                }
-                Err(error) => {
-                    return Err(error.context("no manager is responding; run this command again to resume"));
-                }
-            };
-            silent = None;
-            self.rollout
-                .progress
-                .observe(&cluster, &self.rollout.manifest.version);
-            self.keep();
-            let step = next_step(&cluster, &self.rollout.progress, &self.rollout.manifest.version);
-            match &step {
-                Step::Done => {
-                    self.print_status(&cluster, None);
-                    return Ok(());
-                }
-                Step::Stop(why) => {
-                    self.print_status(&cluster, None);
-                    bail!(explain_stop(&cluster, why));
-                }
-                _ => self.carry_out(&cluster, step).await?,
-            }
-        }
-    }
-
-    pub(super) fn timeout(&self) -> Duration {
-        Duration::from_secs(self.rollout.minutes.saturating_mul(60))
-    }
-
-    async fn carry_out(&mut self, cluster: &Cluster, step: Step) -> anyhow::Result<()> {
-        match &step {
-            Step::Begin(id) => {
-                self.print_status(cluster, Some((id, "draining")));
-                self.try_change(cluster_info::begin(self.api_client, id).await)
-                    .await
-            }
-            Step::Restore(id) => {
-                self.print_status(cluster, Some((id, "taking tasks again")));
-                self.try_change(cluster_info::restore(self.api_client, id).await)
-                    .await
-            }
-            Step::Fail(id, why) => {
-                self.rollout.progress.failed = Some((id.clone(), format!("{}: {why}", cluster.name(id))));
-                Ok(())
-            }
-            Step::Send(id) => self.send(cluster, id).await,
-            Step::AwaitEmpty(id) => self.wait(cluster, id, "draining", &step).await,
-            Step::AwaitReturn(id) => {
-                self.wait(cluster, id, "restarting, and waiting to be confirmed", &step)
-                    .await
-            }
-            Step::AwaitAnswer(id) => self.wait(cluster, id, "waiting for it to connect", &step).await,
-            Step::AwaitManagers(id) => {
-                self.wait(cluster, id, "waiting for the other managers", &step)
-                    .await
-            }
-            Step::AwaitWhole => {
-                let lacking = cluster.lacking.join(", ");
-                self.follower.note(&format!("waiting for services: {lacking}"));
-                if self.over_time(&step) {
-                    bail!(
-                        "stopped: services are missing tasks ({lacking}); run this command again to resume"
-                    );
-                }
-                tokio::time::sleep(CHECK_INTERVAL).await;
-                Ok(())
-            }
-            Step::Done | Step::Stop(_) => Ok(()),
-        }
-    }
-
-    /// Reports the state of all boards. `now`: the ID of the board being updated, and its current step.
-    fn print_status(&mut self, cluster: &Cluster, now: Option<(&str, &str)>) {
-        let boards = boards(cluster, &self.rollout.manifest.version, now);
-        self.follower.boards(&boards);
-    }
-
-    /// Makes the follower save the progress if it has changed.
-    pub(super) fn keep(&mut self) {
-        if self.kept.as_ref() != Some(&self.rollout.progress) {
-            self.kept = Some(self.rollout.progress.clone());
-            self.follower.keep(&self.rollout);
-        }
-    }
-
-    /// Retries a change that failed for a temporary reason, with the same timeout as polling the cluster.
-    async fn try_change(&mut self, changed: anyhow::Result<()>) -> anyhow::Result<()> {
-        match changed {
-            Err(error) if client::status(&error).is_none_or(|status| status >= 500) => {
-                self.follower.note(&format!("waiting for the cluster: {error:#}"));
-                tokio::time::sleep(CHECK_INTERVAL).await;
-                Ok(())
-            }
-            other => other,
-        }
-    }
-
-    async fn wait(&mut self, cluster: &Cluster, id: &str, doing: &str, step: &Step) -> anyhow::Result<()> {
-        self.print_status(cluster, Some((id, doing)));
-        if self.over_time(step) {
-            let name = cluster.name(id);
-            let minutes = self.rollout.minutes;
-            let why = format!("{name}: timed out after {minutes} minutes while {doing}");
-            self.rollout.progress.failed = Some((id.to_owned(), why));
-        }
-        tokio::time::sleep(CHECK_INTERVAL).await;
-        Ok(())
-    }
-
-    /// True if this step has timed out.
-    pub(super) fn over_time(&mut self, step: &Step) -> bool {
-        match &self.waiting {
-            Some((for_what, since)) if for_what == step => since.elapsed() >= self.timeout(),
-            _ => {
-                self.waiting = Some((step.clone(), Instant::now()));
-                false
-            }
-        }
-    }
 }

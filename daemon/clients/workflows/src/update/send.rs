@@ -1,8 +1,10 @@
 //! Sends the bundle to one board, and records the result.
 
-use super::rollout::{CHECK_INTERVAL, Run, boards};
-use super::step::{Cluster, Step};
+use super::boards::boards;
+use super::by_client::Run;
+use super::rollout::CHECK_INTERVAL;
 use serde_json::Value;
+use spec::rollout::{Cluster, Step};
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

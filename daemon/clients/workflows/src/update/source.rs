@@ -3,7 +3,7 @@
 use super::manifest::{self, Manifest};
 use anyhow::Context as _;
 use client::{ApiClient, Upload};
-use model::Protocol;
+use model::BundleManifest;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -14,15 +14,6 @@ pub enum Source {
     File(PathBuf),
     /// The URL at which boards reach it.
     Url(String),
-}
-
-/// A bundle at a URL, as a board finds it.
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Found {
-    compatible: String,
-    version: Option<String>,
-    protocol: Option<Protocol>,
 }
 
 impl Source {
@@ -37,7 +28,7 @@ impl Source {
             Self::Url(url) => url,
         };
         let path = format!("/bramble/board/update?remote={}", escaped(url));
-        let found: Found = api_client.get(&path).await?;
+        let found: BundleManifest = api_client.get(&path).await?;
         let version = found.version.filter(|version| !version.is_empty());
         Ok(Manifest {
             compatible: found.compatible,
@@ -57,18 +48,29 @@ impl Source {
         sent: impl Fn(u64) + Send + Sync + 'static,
     ) -> anyhow::Result<(String, Upload)> {
         let path = format!("/bramble/nodes/{board}/update");
-        let file = match self {
-            Self::File(file) => file,
-            Self::Url(url) => {
-                let query = format!("remote={}&bundle-version={}", escaped(url), escaped(version));
-                return Ok((format!("{path}?{query}"), Upload::default()));
-            }
+        Ok(match self {
+            Self::File(_) => (path, self.upload(sent).await?),
+            Self::Url(url) => (
+                format!(
+                    "{path}?remote={}&bundle-version={}",
+                    escaped(url),
+                    escaped(version)
+                ),
+                Upload::default(),
+            ),
+        })
+    }
+
+    /// The file as a request's body; `sent` as for [`Self::request`].
+    pub(super) async fn upload(&self, sent: impl Fn(u64) + Send + Sync + 'static) -> anyhow::Result<Upload> {
+        let Self::File(file) = self else {
+            return Ok(Upload::default());
         };
         let reading = || format!("reading {}", file.display());
         let file = tokio::fs::File::open(file).await.with_context(reading)?;
         let size = file.metadata().await.with_context(reading)?.len();
         let percent = move |total: u64| sent(total.saturating_mul(100) / size.max(1));
-        Ok((path, Upload::file(file, size, percent)))
+        Ok(Upload::file(file, size, percent))
     }
 }
 

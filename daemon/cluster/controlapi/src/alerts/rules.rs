@@ -18,8 +18,12 @@ const FLAP_MEMORY: Duration = Duration::from_secs(24 * 3600);
 /// Each return multiplies the delay of the all-clear by this factor, up to [`MAX_HOLD`].
 const HOLD_FACTOR: u32 = 4;
 const MAX_HOLD: Duration = Duration::from_secs(6 * 3600);
-/// Kinds that report an event. They are sent at any severity, and again for each new message, which names an image.
-const NEWS: [ConditionKind; 2] = [ConditionKind::AppUpdateAvailable, ConditionKind::AppUpdateFailed];
+/// Kinds that report an event. They are sent at any severity, and again for each new message, which names an image or a release.
+const NEWS: [ConditionKind; 3] = [
+    ConditionKind::AppUpdateAvailable,
+    ConditionKind::AppUpdateFailed,
+    ConditionKind::ReleaseAvailable,
+];
 
 /// Identifies a condition while its message changes.
 type Key = (ConditionKind, SubjectKind, String);

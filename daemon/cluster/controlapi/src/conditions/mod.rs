@@ -8,6 +8,7 @@ mod certificates;
 mod data;
 mod image_updates;
 mod local_volumes;
+mod releases;
 mod replicated_volumes;
 mod services;
 
@@ -53,6 +54,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     all.extend(local_volumes::conditions(cluster));
     all.extend(replicated_volumes::conditions(cluster, rng));
     all.extend(backups::conditions(cluster));
+    all.extend(releases::condition(cluster));
     all.extend(certificates::conditions(cluster));
     all.extend(alerts::conditions(cluster));
     // A rehearsal reports on its copy of an app by itself.

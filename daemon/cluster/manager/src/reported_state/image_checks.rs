@@ -1,10 +1,22 @@
-//! The registries' answers about the tags that services follow.
+//! Answers from outside: about the tags that services follow, and about new releases.
 
 use super::{ReportedState, shortened};
-use model::{ImageCheck, ServiceId};
+use model::{BundleManifest, ImageCheck, ReleaseCheck, ServiceId};
 use std::sync::Arc;
 
 impl ReportedState {
+    /// Takes the result of a look for a new release.
+    pub fn take_release_check(&self, url: String, found: Result<BundleManifest, String>) {
+        let found = found.map_err(|error| shortened(error.replace(char::is_control, " ")));
+        let check = ReleaseCheck {
+            url,
+            at: self.clock.now(),
+            found,
+        };
+        Arc::make_mut(&mut self.inner.lock().reports).release = Some(Arc::new(check));
+        self.touch();
+    }
+
     /// Takes the digest of the tag in a service's `image`, or the reason why it is unknown.
     pub fn take_image_check(&self, service: &ServiceId, image: &str, answer: Result<String, String>) {
         let at = self.clock.now();

@@ -78,7 +78,8 @@ impl PlanCache {
             inventories,
             steps,
             image_checks,
-            // Only the quorum's rule reads these two, and it runs in every plan.
+            release,
+            // Only the quorum's rule and open operations read these two, and both run in every plan.
             leader: _,
             unreachable_managers: _,
             unstored: _,
@@ -104,6 +105,7 @@ impl PlanCache {
 
         let are_volumes_changed = self.catch_up_volumes()
             || *image_checks != reports.image_checks
+            || *release != reports.release
             || Secret::table(&old_view) != Secret::table(view)
             || (drained, volumes, inventories, steps)
                 != (

@@ -41,6 +41,8 @@ pub struct Reports {
     pub steps: BTreeMap<OperationId, StepReport>,
     /// The registries' last answers about the tags that services follow.
     pub image_checks: OrdMap<ServiceId, ImageCheck>,
+    /// The last look for a new release.
+    pub release: Option<Arc<model::ReleaseCheck>>,
     /// Objects of kinds that the store can't take yet, because a manager of an earlier release could not read them.
     pub unstored: View,
 }

@@ -15,6 +15,7 @@ mod rehearsals;
 mod replicate;
 mod replicated_moves;
 mod restores;
+mod system;
 mod updates;
 
 pub use backups::volumes_saved_by;
@@ -67,6 +68,7 @@ fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcom
         OperationSpec::Rehearse(spec) => rehearsals::next(draft, operation, &spec, outcome),
         OperationSpec::RestoreLost(spec) => lost_volumes::next(draft, operation, &spec, outcome),
         OperationSpec::RestoreCluster(spec) => Ok(fire::next(draft, operation, &spec, outcome)),
+        OperationSpec::UpdateSystem(spec) => system::next(draft, operation, &spec, outcome),
         OperationSpec::Restore(spec) => restores::next(draft, operation, &spec, outcome),
         OperationSpec::UpdateApp(spec) => updates::update::next(draft, operation, &spec, outcome),
         OperationSpec::RestoreApp(spec) => updates::restore::next(draft, operation, &spec, outcome),
@@ -86,6 +88,7 @@ fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
             backups::schedule::record_failure(draft, operation);
             Vec::new()
         }
+        OperationSpec::UpdateSystem(spec) => system::undo(draft, operation, spec),
         OperationSpec::Restore(_) => restores::settle(operation, false),
         OperationSpec::Rehearse(spec) => rehearsals::undo(draft, operation, spec),
         OperationSpec::RestoreLost(_) => lost_volumes::undo(operation),
@@ -139,6 +142,7 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String>
         OperationSpec::RestoreCluster(_) => {
             Err("a cluster is restored by bramble restore --cluster".to_owned())
         }
+        OperationSpec::UpdateSystem(spec) => system::check(draft, spec),
         OperationSpec::Restore(spec) => restores::check(draft, spec),
         OperationSpec::UpdateApp(spec) => updates::update::check(draft, spec),
         OperationSpec::RestoreApp(spec) => updates::restore::check(draft, spec),
@@ -168,6 +172,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     backups::schedule::apply(draft);
     rehearsals::schedule::apply(draft);
     updates::apply(draft);
+    system::releases::apply(draft);
     let ended = draft.operations().filter(|operation| is_history(operation));
     let mut ended: Vec<_> = ended.map(|one| (one.meta.updated_at, one.id.clone())).collect();
     ended.sort();

@@ -153,14 +153,14 @@ pub(super) fn rlimits(container: &ContainerSpec, sysinfo: SysInfo) -> Result<Vec
         written.map_err(|_| invalid())
     };
     let asked = container.ulimits.as_deref().unwrap_or_default();
-    let open_files = Ulimit {
-        name: "nofile".to_owned(),
-        soft: OPEN_FILES,
-        hard: OPEN_FILES,
-    };
-    let default = asked
+    // A crash would write the process's memory to the card, and perhaps into a volume.
+    let defaults = [("nofile", OPEN_FILES, OPEN_FILES), ("core", 0, -1)].map(|(name, soft, hard)| Ulimit {
+        name: name.to_owned(),
+        soft,
+        hard,
+    });
+    let unnamed = defaults
         .iter()
-        .all(|own| own.name != open_files.name)
-        .then_some(&open_files);
-    asked.iter().chain(default).map(limit).collect()
+        .filter(|default| asked.iter().all(|own| own.name != default.name));
+    asked.iter().chain(unnamed).map(limit).collect()
 }

@@ -249,7 +249,7 @@ fn options_that_boards_lack_are_refused() {
 }
 
 #[test]
-fn open_files_are_limited_unless_the_user_names_a_limit() {
+fn open_files_and_core_files_are_limited_unless_the_user_names_a_limit() {
     let limits = |ulimits: Value| {
         let container = serde_json::from_value(serde_json::json!({ "Ulimits": ulimits })).unwrap();
         let limits = crate::oci::limits::rlimits(&container, SysInfo::default()).unwrap();
@@ -259,8 +259,8 @@ fn open_files_are_limited_unless_the_user_names_a_limit() {
             .collect::<Vec<_>>()
     };
     let named = |name: &str| serde_json::json!([{ "Name": name, "Soft": 10, "Hard": 2_000_000 }]);
-    assert_eq!(limits(Value::Null), [(1_048_576, 1_048_576)]);
-    assert_eq!(limits(named("nofile")), [(10, 2_000_000)]);
+    assert_eq!(limits(Value::Null), [(1_048_576, 1_048_576), (0, u64::MAX)]);
+    assert_eq!(limits(named("nofile")), [(10, 2_000_000), (0, u64::MAX)]);
     assert_eq!(limits(named("core")), [(10, 2_000_000), (1_048_576, 1_048_576)]);
 }
 

@@ -2,15 +2,11 @@
 
 use crate::slots::trials::{self, TrialState};
 use crate::slots::{Paths, Running, Slot, State, card, restart, root, running, states};
-use model::{SYSTEM_LABEL, TRIAL_LABEL};
+use model::{RELEASES_URL, SYSTEM_LABEL, TRIAL_LABEL, UPDATE_FAILED_LABEL, UPDATE_IMPOSSIBLE_LABEL};
 use std::collections::BTreeMap;
 
 /// The engine label with the slot that runs.
 pub const SLOT_LABEL: &str = "bramble.slot";
-/// The engine label that says why the board cannot be updated at all.
-pub const IMPOSSIBLE_LABEL: &str = "bramble.update.impossible";
-/// The engine label that says why the last update failed.
-pub const FAILED_LABEL: &str = "bramble.update.failed";
 
 /// Facts of a board's two systems.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +15,8 @@ pub struct Facts {
     pub version: String,
     /// The kind of bundles that fit.
     pub compatible: String,
+    /// The URL of the latest release's bundle, if the image is a release.
+    pub releases: Option<String>,
     /// The slot that runs.
     pub running: Running,
     /// The slot that boots by default.
@@ -50,6 +48,7 @@ pub fn facts(paths: &Paths) -> Option<Facts> {
     Some(Facts {
         version: value(&release, "VERSION").unwrap_or_default(),
         compatible: value(&release, "COMPATIBLE").unwrap_or_default(),
+        releases: value(&release, "RELEASES"),
         running,
         usual: autoboot.usual,
         states: (states::get(paths, Slot::A), states::get(paths, Slot::B)),
@@ -69,14 +68,15 @@ impl Facts {
         if let Some(slot) = self.running.slot {
             labels.insert(SLOT_LABEL.to_owned(), slot.to_string());
         }
+        labels.extend(self.releases.clone().map(|url| (RELEASES_URL.to_owned(), url)));
         if self.running.trial {
             labels.insert(TRIAL_LABEL.to_owned(), "true".to_owned());
         }
         if let Some(why) = &self.impossible {
-            labels.insert(IMPOSSIBLE_LABEL.to_owned(), why.clone());
+            labels.insert(UPDATE_IMPOSSIBLE_LABEL.to_owned(), why.clone());
         }
         if let TrialState::Failed(why) = &self.outcome {
-            labels.insert(FAILED_LABEL.to_owned(), why.clone());
+            labels.insert(UPDATE_FAILED_LABEL.to_owned(), why.clone());
         }
         labels
     }
@@ -138,7 +138,7 @@ mod tests {
         put(paths.chosen_tryboot(), [0, 0, 0, 1]);
         let said = facts(&paths).unwrap();
         assert_eq!(said.compatible, "bramble-arm64");
-        assert!(said.labels()[IMPOSSIBLE_LABEL].contains("kernel"));
+        assert!(said.labels()[UPDATE_IMPOSSIBLE_LABEL].contains("kernel"));
         put(paths.mailbox(), b"");
         let said = facts(&paths).unwrap();
         assert_eq!(said.problems, Vec::<String>::new());
@@ -153,7 +153,7 @@ mod tests {
         put(paths.chosen_partition(), [0, 0, 0, 2]);
         put(paths.chosen_tryboot(), [0, 0, 0, 0]);
         let said = facts(&paths).unwrap();
-        assert!(said.labels()[FAILED_LABEL].contains("no session"));
+        assert!(said.labels()[UPDATE_FAILED_LABEL].contains("no session"));
         assert!(said.problems[0].contains("the last update failed"));
         assert!(!said.labels().contains_key(TRIAL_LABEL));
     }

@@ -2,7 +2,7 @@
 
 use crate::slots::trials::{self, TrialState};
 use crate::slots::{
-    Error, Facts, Incoming, Paths, Slot, Source, State, facts, rauc, receive, restart, states,
+    Error, Facts, Incoming, Paths, Slot, Source, State, facts, keep, rauc, receive, restart, states,
 };
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
@@ -46,6 +46,8 @@ pub struct Received {
     source: Source,
     /// The required version, if the request named one.
     version: Option<String>,
+    /// True if the file stays, for other boards.
+    is_kept: bool,
     _turn: OwnedMutexGuard<()>,
 }
 
@@ -97,6 +99,53 @@ impl Installer {
         Ok(received)
     }
 
+    /// The bundle that [`Received::keep`] has left; none if the daemon has restarted since.
+    ///
+    /// # Errors
+    /// As for [`Self::receive`].
+    pub async fn kept(&self) -> Result<Option<Received>, Error> {
+        let mut received = self.begin(Source::File(self.paths.bundle())).await?;
+        received.is_kept = true;
+        Ok(tokio::fs::try_exists(self.paths.bundle())
+            .await
+            .unwrap_or(false)
+            .then_some(received))
+    }
+
+    /// Removes that bundle, unless an installation is using it. Blocks.
+    pub fn discard(&self) {
+        if let Ok(_turn) = self.turn.try_lock() {
+            receive::forget(&self.paths);
+        }
+    }
+
+    /// True if the data partition has room for a bundle of this size. Blocks.
+    pub fn has_room(&self, size: u64) -> bool {
+        receive::room(&self.paths).is_ok_and(|room| size <= room)
+    }
+
+    /// Reboots into a trial of the slot that [`Received::write`] has given this version. Does nothing if that trial has begun before.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if no slot has that version; otherwise the error of the reboot.
+    pub async fn try_written(&self, version: &str, member: bool) -> Result<(), Error> {
+        let _turn = self.turn.lock().await;
+        let (paths, version) = (self.paths.clone(), Some(version.to_owned()));
+        blocking(move || {
+            let idle = imaged(&paths)?.running.slot.map(Slot::other);
+            match keep::read::<(Slot, Option<String>)>(&paths.written()) {
+                Some((slot, written)) if Some(slot) == idle && written == version => {
+                    begin_trial(&paths, slot, version, member)
+                }
+                _ if trials::last(&paths).is_some_and(|tried| tried.version == version) => Ok(()),
+                _ => Err(Error::Refused(
+                    "the idle slot does not have the new system any more".to_owned(),
+                )),
+            }
+        })
+        .await
+    }
+
     /// Reads the manifest of a bundle at a URL, after verifying its signature and compatibility.
     ///
     /// # Errors
@@ -118,6 +167,7 @@ impl Installer {
             slot,
             source,
             version: None,
+            is_kept: false,
             _turn: turn,
         })
     }
@@ -167,13 +217,24 @@ async fn ready(paths: &Paths) -> Result<(Facts, Slot), Error> {
 }
 
 impl Received {
-    /// Verifies the bundle, writes it, and reboots into a trial. `member`: the board is in a cluster, and must rejoin it for the trial to
-    /// succeed.
+    /// Makes the installation refuse any other version.
+    #[must_use]
+    pub fn of_version(mut self, version: &str) -> Self {
+        self.version = Some(version.to_owned());
+        self
+    }
+
+    /// Leaves the file on the card, for [`Installer::kept`] and for other boards. Returns false if the bundle is streamed.
+    pub fn keep(mut self) -> bool {
+        self.is_kept = true;
+        matches!(self.source, Source::File(_))
+    }
+
+    /// Verifies the bundle.
     ///
     /// # Errors
-    /// [`Error::Bundle`] if the bundle is not for this board; otherwise the error of RAUC or of the reboot. The running slot is untouched.
-    pub async fn install(self, member: bool, mut tell: impl FnMut(Progress)) -> Result<(), Error> {
-        tell(Progress::Checking);
+    /// [`Error::Bundle`] if it is not for this board, or not of the required version.
+    pub async fn verify(&self) -> Result<rauc::Bundle, Error> {
         let bundle = check(&self.paths, &self.facts, &self.source).await?;
         if let Some(wanted) = &self.version
             && bundle.version.as_ref() != Some(wanted)
@@ -183,8 +244,19 @@ impl Received {
                 "expected version {wanted}, but the bundle now has version {found}"
             )));
         }
-        let slot = self.slot;
-        tracing::info!(%slot, version = bundle.version, "writing an update");
+        Ok(bundle)
+    }
+
+    /// Verifies the bundle, writes it to the idle slot, and returns its version.
+    ///
+    /// # Errors
+    /// Those of [`Self::verify`], and RAUC's. The running slot is untouched.
+    pub async fn write(&self, mut tell: impl FnMut(Progress)) -> Result<Option<String>, Error> {
+        tell(Progress::Checking);
+        let (version, slot) = (self.verify().await?.version, self.slot);
+        tracing::info!(%slot, version, "writing an update");
+        let paths = self.paths.clone();
+        blocking(move || forget_written(&paths)).await?;
         rauc::install(&self.paths, &self.source, |percent, what| {
             tell(Progress::Writing {
                 percent,
@@ -192,26 +264,56 @@ impl Received {
             });
         })
         .await?;
-        states::set(&self.paths, slot, State::Bad)?;
-        trials::begin(&self.paths, slot, bundle.version.clone(), member)?;
+        let (paths, written) = (self.paths.clone(), (slot, version.clone()));
+        blocking(move || {
+            states::set(&paths, slot, State::Bad)?;
+            keep::write(&paths.written(), &written)
+        })
+        .await?;
+        Ok(version)
+    }
+
+    /// Writes the bundle, and reboots into a trial. `member`: the board is in a cluster, and must rejoin it for the trial to succeed.
+    ///
+    /// # Errors
+    /// Those of [`Self::write`], and that of the reboot.
+    pub async fn install(self, member: bool, mut tell: impl FnMut(Progress)) -> Result<(), Error> {
+        let (version, slot, paths) = (self.write(&mut tell).await?, self.slot, self.paths.clone());
         tell(Progress::Restarting {
             slot,
-            version: bundle.version,
+            version: version.clone(),
         });
-        let paths = self.paths.clone();
-        let restarted = tokio::task::spawn_blocking(move || restart::into_trial(&paths)).await;
-        let restarted = restarted.unwrap_or_else(|error| Err(Error::Program(error.to_string())));
-        if let Err(error) = &restarted {
-            let why = format!("cannot reboot: {error}");
-            trials::end(&self.paths, slot, None, trials::TrialResult::Failed(why))?;
-        }
-        restarted
+        blocking(move || begin_trial(&paths, slot, version, member)).await
     }
+}
+
+fn forget_written(paths: &Paths) -> Result<(), Error> {
+    atomicfile::remove(&paths.written())
+        .map(drop)
+        .map_err(Error::file("removing", paths.written()))
+}
+
+fn begin_trial(paths: &Paths, slot: Slot, version: Option<String>, member: bool) -> Result<(), Error> {
+    trials::begin(paths, slot, version, member)?;
+    // A repeated request must not try a system again that has failed its trial.
+    let restarted = forget_written(paths).and_then(|()| restart::into_trial(paths));
+    if let Err(error) = &restarted {
+        let why = format!("cannot reboot: {error}");
+        trials::end(paths, slot, None, trials::TrialResult::Failed(why))?;
+    }
+    restarted
+}
+
+async fn blocking(work: impl FnOnce() -> Result<(), Error> + Send + 'static) -> Result<(), Error> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.unwrap_or_else(|error| Err(Error::Program(error.to_string())))
 }
 
 impl Drop for Received {
     fn drop(&mut self) {
-        receive::forget(&self.paths);
+        if !self.is_kept {
+            receive::forget(&self.paths);
+        }
     }
 }
 

@@ -89,6 +89,21 @@ impl Paths {
         self.at("data/update/try.json")
     }
 
+    /// The note of a slot that is written, and not tried yet.
+    pub fn written(&self) -> PathBuf {
+        self.at("data/update/written.json")
+    }
+
+    /// Settings of systemd-resolved that last until the next boot.
+    pub fn resolved_override(&self) -> PathBuf {
+        self.at("run/systemd/resolved.conf.d/fallback.conf")
+    }
+
+    /// The name servers that systemd-resolved asks.
+    pub fn name_servers(&self) -> PathBuf {
+        self.at("run/systemd/resolve/resolv.conf")
+    }
+
     /// A bundle on its way in.
     pub fn bundle(&self) -> PathBuf {
         self.at("data/update/bundle.raucb")

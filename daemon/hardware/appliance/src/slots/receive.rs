@@ -26,13 +26,8 @@ impl Incoming {
     /// # Errors
     /// [`Error::Bundle`] if there is not enough room.
     pub async fn begin(paths: &Paths, announced: Option<u64>) -> Result<Self, Error> {
-        let (folder, path) = (paths.update(), paths.bundle());
-        std::fs::create_dir_all(&folder).map_err(Error::file("creating", &folder))?;
         forget(paths);
-        let room = statvfs(&folder)
-            .map(|room| room.blocks_available().saturating_mul(room.fragment_size()))
-            .map_err(|errno| Error::file("checking the free space of", &folder)(errno.into()))?;
-        let most = room.saturating_sub(SPARE);
+        let (most, path) = (room(paths)?, paths.bundle());
         if announced.is_some_and(|size| size > most) {
             return Err(no_room(announced.unwrap_or_default(), most));
         }
@@ -87,6 +82,18 @@ impl Incoming {
         flushed.await.map_err(Error::file("writing", &self.path))?;
         Ok(self.received)
     }
+}
+
+/// The bytes that a bundle may have.
+pub(crate) fn room(paths: &Paths) -> Result<u64, Error> {
+    let folder = paths.update();
+    std::fs::create_dir_all(&folder).map_err(Error::file("creating", &folder))?;
+    let room =
+        statvfs(&folder).map_err(|errno| Error::file("checking the free space of", &folder)(errno.into()))?;
+    Ok(room
+        .blocks_available()
+        .saturating_mul(room.fragment_size())
+        .saturating_sub(SPARE))
 }
 
 /// Removes the bundle's file, if there is one.

@@ -60,7 +60,7 @@ pub fn into_trial(paths: &Paths) -> Result<(), Error> {
             .and_then(|mut port| port.write_all(b"tryboot\n"))
             .map_err(Error::file("writing", path))?;
     }
-    restart(paths, Some(TRYBOOT))
+    systemctl(paths, &["reboot", &format!("--reboot-argument={TRYBOOT}")])
 }
 
 /// Reboots into the default slot.
@@ -68,7 +68,7 @@ pub fn into_trial(paths: &Paths) -> Result<(), Error> {
 /// # Errors
 /// If the restart does not begin.
 pub fn as_usual(paths: &Paths) -> Result<(), Error> {
-    restart(paths, None)
+    systemctl(paths, &["reboot"])
 }
 
 /// True if systemd is rebooting or shutting down. Also true if systemd does not respond, because open volumes could block the shutdown for
@@ -88,21 +88,31 @@ pub async fn is_under_way(paths: &Paths) -> bool {
     }
 }
 
-fn restart(paths: &Paths, argument: Option<&str>) -> Result<(), Error> {
+/// Switches the board off.
+///
+/// # Errors
+/// If the shutdown does not begin.
+pub fn power_off(paths: &Paths) -> Result<(), Error> {
+    systemctl(paths, &["poweroff"])
+}
+
+pub(crate) fn systemctl(paths: &Paths, arguments: &[&str]) -> Result<(), Error> {
     let program = paths.systemctl();
-    let mut command = Command::new(&program);
-    command.arg("reboot");
-    if let Some(argument) = argument {
-        command.arg(format!("--reboot-argument={argument}"));
-    }
-    let ended = command.output().map_err(Error::file("running", &program))?;
+    let ended = Command::new(&program)
+        .args(arguments)
+        .output()
+        .map_err(Error::file("running", &program))?;
     if ended.status.success() {
         return Ok(());
     }
-    let said = String::from_utf8_lossy(&ended.stderr).trim().to_owned();
+    let (verb, said) = (
+        arguments.first().unwrap_or(&""),
+        String::from_utf8_lossy(&ended.stderr),
+    );
     Err(Error::Program(format!(
-        "{} reboot: {said} ({})",
+        "{} {verb}: {} ({})",
         program.display(),
+        said.trim(),
         ended.status
     )))
 }

@@ -29,9 +29,19 @@ impl crate::backend::updates::Updates for MockBackend {
         let steps = [Ok(Step::Writing(50, said)), Err("LastError: x".to_owned())];
         Ok(Box::pin(futures::stream::iter(steps)))
     }
-    async fn bundle_manifest(&self, url: &str) -> Result<crate::backend::updates::Manifest, Error> {
+    async fn keep_bundle(
+        &self,
+        _: Option<u64>,
+        _: Stream<bytes::Bytes>,
+    ) -> Result<model::BundleManifest, Error> {
+        Err(Error::Invalid("the bundle is refused".into()))
+    }
+    async fn kept_bundle(&self) -> Result<Stream<bytes::Bytes>, Error> {
+        Err(Error::not_found("a bundle"))
+    }
+    async fn bundle_manifest(&self, url: &str) -> Result<model::BundleManifest, Error> {
         match url {
-            "http://a/b?c" => Ok(crate::backend::updates::Manifest {
+            "http://a/b?c" => Ok(model::BundleManifest {
                 compatible: "bramble-arm64".into(),
                 version: Some("2".into()),
                 protocol: None,
@@ -62,6 +72,9 @@ impl crate::backend::hardware::Hardware for MockBackend {
     }
     async fn change_disk(&self, disk: &str, _: model::DiskAction) -> Result<(), Error> {
         Err(Error::not_found(format!("disk {disk}")))
+    }
+    async fn shut_down(&self) -> Result<(), Error> {
+        Ok(())
     }
     async fn restart(&self) -> Result<(), Error> {
         Err(Error::Internal("restarting the board: no program".into()))

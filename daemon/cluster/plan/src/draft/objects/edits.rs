@@ -146,15 +146,17 @@ impl Draft<'_> {
         self.put_node(id, node);
     }
 
-    /// Gives a node the labels that it lacks of these.
-    pub fn add_node_labels(&mut self, id: &NodeId, labels: &model::Labels) {
+    /// Changes a node's labels or availability.
+    pub fn edit_node_spec(&mut self, id: &NodeId, change: impl FnOnce(&mut model::NodeSpec)) {
         debug_assert_eq!(self.planner, Planner::Operations);
-        let Some(mut node) = self.node(id).map(|node| Node::clone(node)) else {
+        let Some(old) = self.node(id).cloned() else {
             return;
         };
-        let own = std::mem::replace(&mut node.spec.labels, labels.clone());
-        node.spec.labels.extend(own);
-        self.put_node(id, node);
+        let mut node = Node::clone(&old);
+        change(&mut node.spec);
+        if node.spec != old.spec {
+            self.put_node(id, node);
+        }
     }
 
     fn put_node(&mut self, id: &NodeId, node: Node) {

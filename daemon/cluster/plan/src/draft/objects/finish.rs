@@ -75,12 +75,9 @@ impl Draft<'_> {
             let Some(old) = self.view.node(&node.id) else {
                 continue;
             };
-            if (old.spec.role, &old.spec.labels, &old.places)
-                != (node.spec.role, &node.spec.labels, &node.places)
-            {
+            if (&old.spec, &old.places) != (&node.spec, &node.places) {
                 let mut next = (**old).clone();
-                next.spec.role = node.spec.role;
-                next.spec.labels.clone_from(&node.spec.labels);
+                next.spec.clone_from(&node.spec);
                 next.places.clone_from(&node.places);
                 next.meta.updated_at = self.now;
                 changes.update(next);

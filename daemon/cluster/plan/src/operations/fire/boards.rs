@@ -47,7 +47,10 @@ pub(in crate::operations) fn welcome(draft: &mut Draft<'_>) {
             continue;
         };
         old.is_replaced = true;
-        draft.add_node_labels(&new.id, &old.labels);
+        draft.edit_node_spec(&new.id, |spec| {
+            let own = std::mem::replace(&mut spec.labels, old.labels.clone());
+            spec.labels.extend(own);
+        });
         for (service, stand_in) in std::mem::take(&mut old.services) {
             if let Some(stand_in) = draft.node(&stand_in).cloned() {
                 retarget_service(draft, &service, &|board| names(board, &stand_in), Some(&new));

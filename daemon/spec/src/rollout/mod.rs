@@ -1,4 +1,5 @@
-//! Decides the next step of a cluster's update from the nodes' state and this run's progress. Pure.
+//! Decides the next step of a system update from the nodes' state and the update's progress. The leader follows these steps in an operation;
+//! while a board runs 97078229, a client does.
 //!
 //! ```text
 //!  a board:   Begin (drain, mark) → AwaitEmpty → Send → AwaitReturn → Restore → AwaitWhole → the next board
@@ -6,13 +7,18 @@
 //! The mark is a node label, so that another run can finish what this run started. Workers go first, then managers, the leader last. At
 //! most one board is down at a time, and the first failure stops the update.
 
-use model::{Availability, Protocol};
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+mod releases;
+
+pub use releases::{ReleasePolicy, is_newer, newer_release};
+
+use model::{
+    Availability, Node, NodeState, Protocol, Reachability, RolloutProgress as Progress, SYSTEM_LABEL,
+    UPDATE_FAILED_LABEL, UPDATE_IMPOSSIBLE_LABEL,
+};
 
 /// A board, as far as an update needs to know it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ClusterNode {
+pub struct ClusterNode {
     /// Its node id.
     pub id: String,
     /// Its host name.
@@ -43,54 +49,34 @@ pub(crate) struct ClusterNode {
 
 /// The cluster now.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Cluster {
+pub struct Cluster {
     /// Its boards.
     pub boards: Vec<ClusterNode>,
     /// Descriptions of services that lack tasks, except those that already did before the update.
     pub lacking: Vec<String>,
 }
 
-/// Boards that this run has dealt with.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Progress {
-    /// Boards that were sent the bundle, or are about to be, with the earlier failure that each reported at that time.
-    pub sent: BTreeMap<String, Option<String>>,
-    /// The board that failed, and why.
-    pub failed: Option<(String, String)>,
-    /// Boards that have been offline since they were sent the bundle.
-    away: BTreeSet<String>,
-    /// Boards that were, or will be, sent the bundle a second time.
-    again: BTreeSet<String>,
-}
-
-impl Progress {
-    /// Records a gap in polling, during which any board may have been offline.
-    pub fn interrupt(&mut self) {
-        self.away.extend(self.sent.keys().cloned());
-    }
-
-    /// Updates the progress from the cluster's state. A board that was offline, and is back unchanged with no trial, lost power while
-    /// writing the bundle, so the bundle is sent again. A board that has merely not reported its trial yet rejects the second copy.
-    pub fn observe(&mut self, cluster: &Cluster, wanted: &str) {
-        for board in &cluster.boards {
-            let Some(before) = self.sent.get(&board.id) else {
-                continue;
-            };
-            if !board.ready {
-                self.away.insert(board.id.clone());
-                continue;
-            }
-            let as_it_was = !board.trial && !board.is_at(wanted) && board.failed == *before;
-            if as_it_was && self.away.remove(&board.id) && self.again.insert(board.id.clone()) {
-                self.sent.remove(&board.id);
-            }
+/// Updates the progress from the cluster's state. A board that was offline, and is back unchanged with no trial, lost power before its
+/// restart, so it is told again. A board that has merely not reported its trial yet ignores that.
+pub fn observe(progress: &mut Progress, cluster: &Cluster, wanted: &str) {
+    for board in &cluster.boards {
+        let Some(before) = progress.sent.get(&board.id) else {
+            continue;
+        };
+        if !board.ready {
+            progress.away.insert(board.id.clone());
+            continue;
+        }
+        let as_it_was = !board.trial && !board.is_at(wanted) && board.failed == *before;
+        if as_it_was && progress.away.remove(&board.id) && progress.again.insert(board.id.clone()) {
+            progress.sent.remove(&board.id);
         }
     }
 }
 
 /// A step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub enum Step {
     /// Mark this board and drain it.
     Begin(String),
     /// Wait until its tasks are gone.
@@ -99,7 +85,7 @@ pub(crate) enum Step {
     AwaitAnswer(String),
     /// Wait until enough managers are up to keep the quorum without this board.
     AwaitManagers(String),
-    /// Send it the bundle.
+    /// Have it restart into the new system.
     Send(String),
     /// Wait until it is back and confirmed.
     AwaitReturn(String),
@@ -115,7 +101,43 @@ pub(crate) enum Step {
     Done,
 }
 
+impl Step {
+    /// The board that the step is about, and what that board is doing, in words.
+    pub fn activity(&self) -> Option<(&str, &'static str)> {
+        match self {
+            Self::Begin(id) | Self::AwaitEmpty(id) => Some((id, "draining")),
+            Self::AwaitAnswer(id) => Some((id, "waiting for it to connect")),
+            Self::AwaitManagers(id) => Some((id, "waiting for the other managers")),
+            Self::Send(id) | Self::AwaitReturn(id) => Some((id, "restarting, and waiting to be confirmed")),
+            Self::Restore(id) => Some((id, "taking tasks again")),
+            Self::Fail(..) | Self::AwaitWhole | Self::Stop(_) | Self::Done => None,
+        }
+    }
+}
+
 impl ClusterNode {
+    /// A node as the Engine API shows it, without its tasks.
+    pub fn of(node: &Node) -> Self {
+        let label = |name| node.description.engine_label(name).cloned();
+        let manager = node.manager_status.as_ref();
+        let reached = manager.is_none_or(|manager| manager.reachability == Reachability::Reachable);
+        Self {
+            id: node.id.to_string(),
+            name: node.description.hostname.clone(),
+            manager: manager.is_some(),
+            leader: manager.is_some_and(|manager| manager.leader),
+            ready: node.status.state == NodeState::Ready && reached,
+            availability: node.spec.availability,
+            version: label(SYSTEM_LABEL),
+            trial: node.description.is_on_trial(),
+            protocol: node.protocol(),
+            impossible: label(UPDATE_IMPOSSIBLE_LABEL),
+            failed: label(UPDATE_FAILED_LABEL),
+            mark: node.spec.before_update(),
+            tasks: 0,
+        }
+    }
+
     /// True if the board runs this version and has confirmed it.
     pub fn is_at(&self, wanted: &str) -> bool {
         self.ready && !self.trial && self.version.as_deref() == Some(wanted)
@@ -165,7 +187,7 @@ impl Cluster {
 }
 
 /// Reasons why the update must not begin; empty if it may.
-pub(crate) fn blockers(cluster: &Cluster, wanted: &str) -> Vec<String> {
+pub fn blockers(cluster: &Cluster, wanted: &str) -> Vec<String> {
     if cluster.boards.iter().all(|board| board.version.is_none()) {
         return skipped(cluster);
     }
@@ -210,7 +232,7 @@ pub(crate) fn blockers(cluster: &Cluster, wanted: &str) -> Vec<String> {
 }
 
 /// A sentence for each machine that the update leaves alone.
-pub(crate) fn skipped(cluster: &Cluster) -> Vec<String> {
+pub fn skipped(cluster: &Cluster) -> Vec<String> {
     let others = cluster
         .in_update_order()
         .into_iter()
@@ -227,7 +249,7 @@ pub(crate) fn skipped(cluster: &Cluster) -> Vec<String> {
 /// Explains why updated boards could not work beside the others. A bundle without a protocol version counts as version 1.
 ///
 /// A single board may skip releases, as every release reads the stored state of all earlier ones.
-pub(crate) fn protocol_blocker(cluster: &Cluster, bundle: Option<Protocol>) -> Option<String> {
+pub fn protocol_blocker(cluster: &Cluster, bundle: Option<Protocol>) -> Option<String> {
     let bundle = bundle.unwrap_or(Protocol::V1);
     if cluster.boards.len() == 1 {
         return None;
@@ -245,8 +267,19 @@ pub(crate) fn protocol_blocker(cluster: &Cluster, bundle: Option<Protocol>) -> O
     ))
 }
 
+/// Explains why a bundle is refused that would take a board back to an earlier version.
+pub fn downgrade_blocker(cluster: &Cluster, wanted: &str) -> Option<String> {
+    cluster.boards.iter().find_map(|board| {
+        let version = board.version.as_deref().filter(|version| is_newer(version, wanted))?;
+        Some(format!(
+            "the bundle's version {wanted} is older than {version} on {}: to install it all the same, run bramble update --allow-older",
+            board.name
+        ))
+    })
+}
+
 /// Explains why an update stopped, and what to do about boards that it left drained.
-pub(crate) fn explain_stop(cluster: &Cluster, why: &str) -> String {
+pub fn explain_stop(cluster: &Cluster, why: &str) -> String {
     let mut text = format!("the update was stopped, and the remaining boards were not changed: {why}");
     let boards = cluster.in_update_order().into_iter();
     for advice in boards.filter_map(drained_by_update) {
@@ -269,7 +302,7 @@ fn drained_by_update(board: &ClusterNode) -> Option<String> {
 }
 
 /// The next step. The caller performs it, and asks again with the new state, whether the step succeeded or not.
-pub(crate) fn next_step(cluster: &Cluster, progress: &Progress, wanted: &str) -> Step {
+pub fn next_step(cluster: &Cluster, progress: &Progress, wanted: &str) -> Step {
     let boards = cluster.in_update_order();
     if let Some(board) = boards.iter().find(|board| board.mark.is_some()) {
         return continue_update(cluster, board, progress, wanted);
@@ -330,5 +363,4 @@ fn continue_update(cluster: &Cluster, board: &ClusterNode, progress: &Progress, 
 }
 
 #[cfg(test)]
-#[path = "step_tests.rs"]
 mod tests;

@@ -334,7 +334,7 @@ fn a_board_whose_power_went_while_it_wrote_is_sent_the_bundle_once_more() {
     cluster.boards[at].tasks = 0;
     let mut is = |cluster: &mut Cluster, ready| {
         cluster.boards[at].ready = ready;
-        progress.observe(cluster, NEW);
+        observe(&mut progress, cluster, NEW);
         let step = next_step(cluster, &progress, NEW);
         if let Step::Send(id) = &step {
             progress.sent.insert(id.clone(), None);
@@ -382,5 +382,27 @@ fn an_incompatible_board_gets_the_clusters_release_without_stopping_its_tasks() 
     assert_eq!(
         next_step(&cluster, &Progress::default(), NEW),
         Step::Send("id-w0".to_owned())
+    );
+}
+
+#[test]
+fn a_node_says_what_an_update_must_know() {
+    let node = serde_json::json!({
+        "ID": "n1", "Version": { "Index": 3 },
+        "Spec": { "Role": "manager", "Availability": "drain", "Labels": { (model::UPDATING): "pause" } },
+        "Description": { "Hostname": "kitchen",
+            "Engine": { "Labels": { (model::SYSTEM_LABEL): "1", (model::TRIAL_LABEL): "true", (UPDATE_FAILED_LABEL): "no" } } },
+        "Status": { "State": "ready" },
+        "ManagerStatus": { "Leader": true, "Reachability": "reachable", "Addr": "10.0.0.1:2377" },
+    });
+    let board = ClusterNode::of(&serde_json::from_value(node).unwrap());
+    assert!(board.manager && board.leader && board.ready && board.trial);
+    assert_eq!(
+        (board.version.as_deref(), board.failed.as_deref()),
+        (Some("1"), Some("no"))
+    );
+    assert_eq!(
+        (board.availability, board.mark),
+        (Availability::Drain, Some(Availability::Pause))
     );
 }

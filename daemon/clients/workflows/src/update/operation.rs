@@ -1,0 +1,150 @@
+//! An update that the managers perform: the client only brings the bundle, and watches.
+
+use super::boards::boards_of;
+use super::rollout::{CHECK_INTERVAL, Follower, Rollout};
+use super::source::Source;
+use anyhow::{Context as _, bail};
+use client::ApiClient;
+use http::Method;
+use model::{
+    BundlePlaces, Node, NodeId, OPERATIONS_ROUTE, Operation, OperationId, OperationSpec, OperationState,
+    UpdateSystem,
+};
+use spec::rollout::ClusterNode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The operation that is installing this version.
+///
+/// # Errors
+/// If another version is being installed.
+pub(super) async fn running(api_client: &ApiClient, version: &str) -> anyhow::Result<Option<OperationId>> {
+    let all: Vec<Operation> = match api_client.get(OPERATIONS_ROUTE).await {
+        Err(error) if client::is_unknown_route(&error) => Vec::new(),
+        listed => listed?,
+    };
+    for Operation { id, spec, title, .. } in all.into_iter().filter(|one| !one.status.state.has_ended()) {
+        match spec {
+            OperationSpec::UpdateSystem(spec) if spec.bundle.version == version => return Ok(Some(id)),
+            OperationSpec::UpdateSystem(_) => {
+                bail!("\"{title}\" is under way: wait for it, or run bramble operation cancel {id}")
+            }
+            _ => {}
+        }
+    }
+    Ok(None)
+}
+
+pub(super) async fn start(
+    api_client: &ApiClient,
+    rollout: &Rollout,
+    follower: &mut dyn Follower,
+) -> anyhow::Result<OperationId> {
+    let mut bundle = BundlePlaces {
+        version: rollout.manifest.version.clone(),
+        ..BundlePlaces::default()
+    };
+    match &rollout.source {
+        Source::Url(url) => bundle.url = Some(url.clone()),
+        Source::File(_) => bundle.holders.push(
+            upload(api_client, rollout, follower)
+                .await
+                .context("the update was not started")?,
+        ),
+    }
+    let (id, minutes) = (OperationId::generate(&mut rand::rng()), rollout.minutes);
+    let spec = serde_json::to_value(OperationSpec::UpdateSystem(UpdateSystem { bundle, minutes }))?;
+    let started = api_client
+        .ask(Method::PUT, &format!("{OPERATIONS_ROUTE}/{id}"), Some(spec))
+        .await;
+    started.context("the update was not started").map(|_| id)
+}
+
+/// Sends the bundle to one board, which verifies it, and returns that board.
+async fn upload(
+    api_client: &ApiClient,
+    rollout: &Rollout,
+    follower: &mut dyn Follower,
+) -> anyhow::Result<NodeId> {
+    let nodes: Vec<Node> = api_client.get("/nodes").await?;
+    let boards = nodes
+        .iter()
+        .map(ClusterNode::of)
+        .filter(|board| board.version.is_some() && board.ready && !board.trial);
+    let board = boards.max_by_key(|board| (board.is_due(&rollout.manifest.version), board.leader));
+    let board = board.context("no board can take the bundle now")?;
+    let sent = Arc::new(AtomicU64::new(0));
+    let count = sent.clone();
+    let upload = rollout
+        .source
+        .upload(move |percent| count.store(percent, Ordering::Relaxed))
+        .await?;
+    let path = format!("/bramble/nodes/{}/bundle", board.id);
+    let reporting = async {
+        loop {
+            follower.note(&format!(
+                "sending the bundle to {}: {} %",
+                board.name,
+                sent.load(Ordering::Relaxed) / 10 * 10
+            ));
+            sleep(CHECK_INTERVAL).await;
+        }
+    };
+    let sending = timeout(
+        Duration::from_secs(rollout.minutes.saturating_mul(60)),
+        api_client.post(&path, upload, |_| {}),
+    );
+    let ended = tokio::select! {
+        ended = sending => ended,
+        never = reporting => match never {},
+    };
+    ended
+        .context("timed out")
+        .and_then(|ended| ended)
+        .with_context(|| board.name.clone())?;
+    Ok(board.id.as_str().into())
+}
+
+/// Shows an update until it ends. The cluster may be silent for `patience`, as the board that answers restarts too.
+pub(super) async fn follow(
+    api_client: &ApiClient,
+    id: &OperationId,
+    patience: Duration,
+    follower: &mut dyn Follower,
+) -> anyhow::Result<()> {
+    let (path, mut answered) = (format!("{OPERATIONS_ROUTE}/{id}"), Instant::now());
+    loop {
+        let look = async {
+            anyhow::Ok((
+                api_client.get::<Operation>(&path).await?,
+                api_client.get::<Vec<Node>>("/nodes").await?,
+            ))
+        };
+        match look.await {
+            Ok((operation, nodes)) => {
+                answered = Instant::now();
+                let (boards, note) = boards_of(&operation, &nodes).unwrap_or_default();
+                follower.boards(&boards);
+                note.inspect(|note| follower.note(note));
+                match (operation.status.state, operation.status.error) {
+                    (OperationState::Done, _) => return Ok(()),
+                    (state, error) if state.has_ended() => {
+                        bail!(error.unwrap_or_else(|| "the update was cancelled".to_owned()))
+                    }
+                    _ => {}
+                }
+            }
+            Err(error) if answered.elapsed() < patience => {
+                follower.note(&format!("waiting for the cluster: {error:#}"))
+            }
+            Err(error) => {
+                return Err(error.context(format!(
+                    "no manager is responding: see bramble operation follow {id} later"
+                )));
+            }
+        }
+        sleep(CHECK_INTERVAL).await;
+    }
+}

@@ -1,0 +1,88 @@
+//! Puts the fallback name servers in force while the board's name servers are the cluster itself, and silent.
+
+use crate::Backend;
+use appliance::name_servers;
+use fsutil::threads::run_blocking;
+use futures::future::join_all;
+use node::Node;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+
+/// The name servers that were found to be the cluster's, in the state folder. A board that is off announces its address no more.
+const KNOWN: &str = "own-name-servers.json";
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub(super) async fn follow(backend: Arc<Backend>) {
+    let node = backend.node.clone();
+    let has_image = tokio::fs::try_exists(node.installer.paths().release())
+        .await
+        .unwrap_or(false);
+    if !has_image {
+        return std::future::pending().await;
+    }
+    loop {
+        let (this, fallback) = (node.clone(), backend.fallback_dns.clone());
+        let own = run_blocking(move || own_servers(&this, &fallback))
+            .await
+            .unwrap_or_default();
+        let is_down = !own.is_empty() && !join_all(own.iter().copied().map(answers)).await.contains(&true);
+        let servers = if is_down {
+            backend.fallback_dns.clone()
+        } else {
+            Vec::new()
+        };
+        let paths = node.installer.paths().clone();
+        match run_blocking(move || name_servers::set_fallback(&paths, &servers)).await {
+            Ok(Ok(true)) if is_down => tracing::warn!(
+                ?own,
+                "the cluster's name server is down: asking the fallback servers"
+            ),
+            Ok(Ok(true)) => tracing::info!("the fallback name servers are no longer asked"),
+            Ok(Err(error)) => tracing::warn!(%error, "changing the fallback name servers failed"),
+            _ => {}
+        }
+        sleep(CHECK_INTERVAL).await;
+    }
+}
+
+/// The board's name servers if all of them are the cluster's; else none. Blocks.
+fn own_servers(node: &Node, fallback: &[IpAddr]) -> Vec<IpAddr> {
+    let (servers, path) = (
+        name_servers::configured(node.installer.paths(), fallback),
+        node.config.state_dir.join(KNOWN),
+    );
+    let mut known: Vec<IpAddr> = atomicfile::read_json(&path).ok().flatten().unwrap_or_default();
+    if servers == known || servers.is_empty() {
+        return servers;
+    }
+    known.extend(node.own.held.borrow().iter());
+    known.extend(node.floating.status().address.map(IpAddr::V4));
+    known.extend(node.callers.addresses());
+    known.extend(
+        node.membership
+            .borrow()
+            .managers
+            .iter()
+            .map(|(_, address)| address.ip()),
+    );
+    known.extend(node.peers.borrow().iter().flat_map(|peer| &peer.addresses));
+    if !servers.iter().all(|server| known.contains(server)) {
+        return Vec::new();
+    }
+    if let Err(error) = atomicfile::write_json(&path, &servers) {
+        tracing::debug!(%error, "saving the cluster's name servers failed");
+    }
+    servers
+}
+
+/// A connection, not a query: Pi-hole would write each query to its card.
+async fn answers(server: IpAddr) -> bool {
+    matches!(
+        timeout(CONNECT_TIMEOUT, TcpStream::connect((server, 53))).await,
+        Ok(Ok(_))
+    )
+}

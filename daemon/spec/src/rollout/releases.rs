@@ -1,0 +1,104 @@
+//! New releases: where the cluster looks for them, and whether one is newer than its boards' systems.
+
+use model::{
+    AppUpdateMode, ClusterSpec, Node, NodeRole, RELEASES_MODE, RELEASES_URL, RELEASES_WINDOW, ReleaseCheck,
+    SYSTEM_LABEL,
+};
+
+const DEFAULT_WINDOW: &str = "03:00-05:00";
+
+/// What a cluster does about new releases.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReleasePolicy {
+    /// The reaction to a new release.
+    pub mode: AppUpdateMode,
+    /// The times at which an automatic update may begin, for [`crate::UpdateWindow::parse`].
+    pub window: String,
+    /// The URL of the latest release's bundle. Images that owners build themselves have none.
+    pub url: Option<String>,
+}
+
+impl ReleasePolicy {
+    /// The policy by the cluster's labels and its boards' images.
+    pub fn of<'a>(cluster: &ClusterSpec, mut nodes: impl Iterator<Item = &'a Node>) -> Self {
+        let label = |name| cluster.labels.as_ref().and_then(|labels| labels.get(name));
+        // A node chooses its own engine labels, so a worker could make the leader fetch any URL.
+        let of_image = || {
+            nodes.find_map(|node| {
+                node.description
+                    .engine_label(RELEASES_URL)
+                    .filter(|_| node.spec.role == NodeRole::Manager)
+            })
+        };
+        Self {
+            mode: label(RELEASES_MODE)
+                .and_then(|mode| AppUpdateMode::parse(mode))
+                .unwrap_or(AppUpdateMode::Notify),
+            window: label(RELEASES_WINDOW)
+                .map_or(DEFAULT_WINDOW, String::as_str)
+                .to_owned(),
+            url: label(RELEASES_URL).or_else(of_image).cloned(),
+        }
+    }
+
+    /// The URL to poll; none if the cluster does not look for releases.
+    pub fn polled_url(&self) -> Option<&str> {
+        self.url.as_deref().filter(|_| self.mode != AppUpdateMode::Off)
+    }
+}
+
+/// The version that a check has found, if a board has an older system and none has a newer one.
+pub fn newer_release<'a, 'n>(
+    check: &'a ReleaseCheck,
+    nodes: impl Iterator<Item = &'n Node>,
+) -> Option<&'a str> {
+    let found = check.found.as_ref().ok()?.version.as_deref()?;
+    let running: Vec<&String> = nodes
+        .filter_map(|node| node.description.engine_label(SYSTEM_LABEL))
+        .collect();
+    let is_due = running.iter().any(|version| is_newer(found, version));
+    (is_due && !running.iter().any(|version| is_newer(version, found))).then_some(found)
+}
+
+/// True if a version is known to be newer than another. `1.2.0-rc1` is before `1.2.0`, and that before its rebuild `1.2.0.20270104`.
+/// Versions with the same numbers and different suffixes have no order, nor have names such as `next`.
+pub fn is_newer(version: &str, other: &str) -> bool {
+    let key = |text: &str| {
+        let numbers = text.split(['-', '+']).next()?.split('.');
+        let numbers: Vec<u64> = numbers.map(|number| number.parse().ok()).collect::<Option<_>>()?;
+        Some((numbers, !text.contains('-')))
+    };
+    key(version)
+        .zip(key(other))
+        .is_some_and(|(one, other)| one > other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_are_ordered_by_their_numbers() {
+        let ordered = [
+            "0.9.9",
+            "0.10.0-20261226-2d4d1b0d",
+            "0.10.0",
+            "0.10.0.20270104",
+            "0.10.1-rc1",
+            "1",
+        ];
+        for (at, version) in ordered.iter().enumerate() {
+            for (other_at, other) in ordered.iter().enumerate() {
+                assert_eq!(is_newer(version, other), at > other_at, "{version} {other}");
+            }
+        }
+        for (one, other) in [
+            ("next", "1"),
+            ("1-a", "1-b"),
+            ("", "1"),
+            ("99999999999999999999999", "1"),
+        ] {
+            assert!(!is_newer(one, other) && !is_newer(other, one), "{one} {other}");
+        }
+    }
+}
