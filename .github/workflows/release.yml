@@ -7,6 +7,8 @@ name: release
 on:
   push:
     tags: ["v[0-9]*"]
+  # weekly.yml starts it for its own tags, as a workflow's push starts no other workflow.
+  workflow_dispatch:
 
 permissions: {}
 
@@ -78,6 +80,7 @@ jobs:
           (umask 077 && printf %s "$RELEASE_KEY" >"$RUNNER_TEMP/release.key")
           unset RELEASE_KEY
           image/release --tag "$GITHUB_REF_NAME" --key "$RUNNER_TEMP/release.key" --daemon target/daemon/bramble --amd64 target/amd64/bramble \
+            --releases "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/latest/download/bramble.raucb" \
             --publish "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME" --output target/files
       - uses: actions/upload-artifact@v6
         with:
@@ -103,7 +106,9 @@ jobs:
           GH_REPO: ${{ github.repository }}
         run: |
           published=$(gh release list --exclude-drafts --exclude-pre-releases --limit 1)
-          [ -z "$published" ] || gh release download --pattern 'bramble-*.img.xz' --output to-try/last.img.xz
+          # Earlier releases have one image, with Debian's kernel.
+          [ -z "$published" ] || gh release download --pattern 'bramble-*-debian.img.xz' --output to-try/last.img.xz ||
+            gh release download --pattern 'bramble-*.img.xz' --output to-try/last.img.xz
       - uses: actions/upload-artifact@v6
         with:
           name: to-try

@@ -1,4 +1,4 @@
-# Every ready app with its makers' images, on the boards' architecture. The images change without a commit here.
+# What changes without a commit here: the makers' images of ready apps, Raspberry Pi's kernel, and the packages of the latest release.
 name: weekly
 
 on:
@@ -24,3 +24,79 @@ jobs:
         with:
           name: daemon-log-${{ github.run_attempt }}
           path: target/ready-apps/daemon.log
+
+  raspberrypi:
+    uses: ./.github/workflows/lab.yml
+    permissions:
+      contents: read
+    with:
+      command: >-
+        cross/build && image/build --base raspberrypi --version weekly --compress none --install-tools && image/test &&
+        cargo lab image --only raspi3b
+      minutes: 120
+
+  latest:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: read
+    outputs:
+      tag: ${{ steps.fetch.outputs.tag }}
+    steps:
+      - id: fetch
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          tag=$(gh release list --json tagName,isLatest --jq '.[] | select(.isLatest).tagName')
+          echo "tag=$tag" >>"$GITHUB_OUTPUT"
+          [ -z "$tag" ] || gh release download "$tag" --pattern '*.packages.txt' --pattern '*-aarch64' --dir latest
+      - uses: actions/upload-artifact@v6
+        with:
+          name: latest
+          path: latest
+          if-no-files-found: ignore
+
+  packages:
+    needs: latest
+    if: needs.latest.outputs.tag != ''
+    runs-on: ubuntu-24.04
+    container: rust:1-bookworm
+    timeout-minutes: 60
+    permissions:
+      contents: read
+    outputs:
+      changed: ${{ steps.compare.outputs.changed }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          ref: ${{ needs.latest.outputs.tag }}
+          persist-credentials: false
+      - uses: actions/download-artifact@v7
+        with:
+          name: latest
+          path: target/latest
+      - id: compare
+        run: |
+          image/build --base raspberrypi --version today --compress none --install-tools --daemon target/latest/*-aarch64
+          diff target/latest/*.packages.txt target/image/work/packages.txt || echo changed=true >>"$GITHUB_OUTPUT"
+
+  # The same commit under the tag vVERSION.DATE. release.yml tries its files before it publishes them.
+  rebuild:
+    needs: [latest, packages]
+    if: needs.packages.outputs.changed == 'true'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      actions: write
+      contents: write
+    steps:
+      - env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+          LATEST: ${{ needs.latest.outputs.tag }}
+        run: |
+          tag=$(cut -d . -f 1-3 <<<"$LATEST").$(date --utc +%Y%m%d)
+          commit=$(gh api "repos/$GH_REPO/commits/$LATEST" --jq .sha)
+          gh api "repos/$GH_REPO/git/refs" --raw-field "ref=refs/tags/$tag" --raw-field "sha=$commit"
+          gh workflow run release.yml --ref "$tag"

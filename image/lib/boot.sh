@@ -5,6 +5,8 @@ make_boot() {
     local header words
     cp "$image/boot/config.txt" "$work/boot/config.txt"
     cat "$work/config.kernel" >>"$work/boot/config.txt"
+    # An update tells the owner's lines from ours by this copy (bundle-hook).
+    cp "$work/boot/config.txt" "$work/boot/config.default"
     header=$(mini_uart "$work"/boot/*-rpi-3-b.dtb)
     words=$(grep -v '^#' "$image/boot/cmdline.txt" | tr -s '\n' ' ')
     echo "console=$header,115200 ${words}bramble.disk=$disk_id bramble.hash=$(<"$work/root.hash")" \

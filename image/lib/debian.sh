@@ -19,10 +19,7 @@ debian_tree() {
     mv "$tree/usr/lib/modules/$kernel/vmlinuz" "$work/kernel"
     cp "$tree/usr/lib/modules/$kernel"/dtb/broadcom/bcm2*-rpi-*.dtb "$work/boot/"
     rm -rf "$tree/usr/lib/modules/$kernel/dtb" "$tree/usr/lib/linux-image-$kernel"
-    cp -R "$tree"/usr/lib/raspi-firmware/. "$work/boot/"
-    # Firmware variants for cameras and for debugging are not needed.
-    rm -f "$work"/boot/{start,fixup}*{_x,_db,4x,4db}.*
-    rm -rf "$tree/usr/lib/raspi-firmware" "$tree"/etc/{initramfs,kernel,default/raspi-firmware*}
+    move_firmware
     rm -rf "$work/boot/overlays"
     mkdir "$work/boot/overlays"
     dtc -q -I dts -O dtb -o "$work/boot/overlays/bcm2712d0.dtbo" "$image/boot/bcm2712d0.dts"
@@ -31,6 +28,14 @@ debian_tree() {
     # The header's UART is clocked by the core clock, which this kernel scales on a Pi 4. That garbles the console unless the clock is fixed
     # (see /etc/default/raspi-firmware in Debian's raspi-firmware).
     printf 'upstream_kernel=1\nkernel=kernel8.img\n[pi4]\ncore_freq=360\n[all]\n' >"$work/config.kernel"
+}
+
+# Moves the Pi's firmware from the root to the boot files.
+move_firmware() {
+    cp -R "$tree"/usr/lib/raspi-firmware/. "$work/boot/"
+    # Firmware variants for cameras and for debugging are not needed.
+    rm -f "$work"/boot/{start,fixup}*{_x,_db,4x,4db}.*
+    rm -rf "$tree/usr/lib/raspi-firmware" "$tree"/etc/{initramfs,kernel,default/raspi-firmware*}
 }
 
 # newer_packages NAMES: takes these from Debian's next release, and nothing else.

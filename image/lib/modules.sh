@@ -8,8 +8,9 @@ slim_modules() {
     local modules=$tree/usr/lib/modules/$kernel
     depmod -b "$tree" "$kernel"
     sed 's/ *#.*//; /^$/d' "$image/modules.drop" >"$work/modules.drop"
-    # For image/test: the kernel's device aliases, before any module is removed.
+    # For image/test: the kernel's options, and its device aliases before any module is removed.
     cp "$modules/modules.alias" "$work/modules.alias"
+    cat "$tree/boot/config-$kernel" >"$work/kernel.config" 2>/dev/null || cp "$modules/config" "$work/kernel.config"
     (cd "$modules" && find kernel -name '*.ko*' | sort) >"$work/modules.all"
     reads_our_root "$modules"
     grep -v -E -f "$work/modules.drop" "$work/modules.all" >"$work/modules.wanted"

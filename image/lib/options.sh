@@ -8,9 +8,10 @@ usage() {
     cat <<'END'
 Builds an SD card image, as an ordinary user and without loop devices.
 
-usage: image/build --base debian|raspios=FILE [options]
+usage: image/build --base raspberrypi|debian|raspios=FILE [options]
 
-  --base debian         Debian 13's packages and kernel, for arm64
+  --base raspberrypi    Debian 13's packages with Raspberry Pi's kernel and firmware, for every model
+  --base debian         Debian 13's packages and kernel, for QEMU, a Pi 3 or a Pi 4
   --base raspios=FILE   kernel and firmware of an official Raspberry Pi OS Lite 64-bit image
                         (.img or .img.xz) from October 2025 or later
   --daemon PATH         daemon binary to include (default: the output of cross/build)
@@ -21,15 +22,18 @@ usage: image/build --base debian|raspios=FILE [options]
                         (default: a development pair, created in target/keys)
   --mirror URL          mirror of Debian's packages (default: this computer's);
                         a snapshot mirror of a past day reproduces that day's image
+  --pi-mirror URL       mirror of Raspberry Pi's packages (default: Raspberry Pi's own archive)
+  --pi-key FINGERPRINT  the key that signs them (default: Raspberry Pi's)
+  --releases URL        where boards look for the bundle of a newer release (default: nowhere)
   --compress xz|zstd|none  format of the finished image (default: xz, which every card writer can read)
   --publish URL         also write bramble.rpi-imager-manifest, with which Raspberry Pi Imager offers the
                         image. Upload both to URL; file:///FOLDER works on this computer only
   --install-tools       install the Debian packages that the build needs (with sudo if you are not root)
 
 Examples:
-  cross/build && image/build --base debian
+  cross/build && image/build --base raspberrypi
   image/build --base debian --daemon target/cross/build/aarch64-unknown-linux-gnu/debug/bramble --compress none
-  image/build --base debian --publish https://example.org/bramble
+  image/build --base raspberrypi --publish https://example.org/bramble
   image/build --base raspios=2025-12-04-raspios-trixie-arm64-lite.img.xz --bundle --key my.key --cert my.pem
 END
 }
@@ -43,10 +47,11 @@ own_mirror() {
 
 read_options() {
     base='' raspios='' daemon='' output=$repository/target/image version='' bundle='' key='' cert=''
-    mirror='' compress=xz publish='' install_tools=''
+    mirror='' compress=xz publish='' install_tools='' releases=''
+    pi_mirror=http://archive.raspberrypi.com/debian pi_key=CF8A1AF502A2AA2D763BAE7E82B129927FA3303E
     while (($#)); do
         case $1 in
-        --base | --daemon | --output | --version | --key | --cert | --mirror | --compress | --publish)
+        --base | --daemon | --output | --version | --key | --cert | --mirror | --compress | --publish | --releases | --pi-mirror | --pi-key)
             (($# > 1)) || die "$1 needs a value ($me --help)"
             ;;&
         --base)
@@ -85,6 +90,18 @@ read_options() {
             publish=$2
             shift
             ;;
+        --releases)
+            releases=$2
+            shift
+            ;;
+        --pi-mirror)
+            pi_mirror=${2%/}
+            shift
+            ;;
+        --pi-key)
+            pi_key=$2
+            shift
+            ;;
         --bundle) bundle=yes ;;
         --install-tools) install_tools=yes ;;
         --help | -h)
@@ -97,6 +114,7 @@ read_options() {
     done
     [[ -z $publish ]] || check_url
     [[ -z $publish || $compress == xz ]] || die "--publish needs --compress xz, which Imager can read on every system"
+    [[ -z $releases || $releases =~ ^https?://[^[:space:]\"@?]+$ ]] || die "--releases $releases: must be an http or https URL without a login or a query"
     [[ $compress =~ ^(xz|zstd|none)$ ]] || die "--compress $compress: must be xz, zstd or none"
     [[ -n $key && -n $cert || -z $key && -z $cert ]] || die "--key and --cert must be given together"
     log=/dev/null
@@ -127,15 +145,15 @@ architecture_of() {
 # Which tree the image is made from.
 read_base() {
     case $base in
-    debian) ;;
+    debian | raspberrypi) ;;
     raspios=*)
         raspios=${base#raspios=}
         base=raspios
         [[ -f $raspios ]] || die "--base raspios=$raspios: no such file"
         raspios=$(realpath "$raspios")
         ;;
-    '') [[ -n $install_tools ]] || die "choose --base debian or --base raspios=FILE (see image/build --help)" ;;
-    *) die "--base $base: must be debian or raspios=FILE" ;;
+    '') [[ -n $install_tools ]] || die "choose --base raspberrypi, --base debian or --base raspios=FILE (see image/build --help)" ;;
+    *) die "--base $base: must be raspberrypi, debian or raspios=FILE" ;;
     esac
 }
 

@@ -73,7 +73,7 @@ unpack() {
 # Name, version and architecture of all packages in the tree.
 installed_packages() {
     case $base in
-    debian) cat "$work/chosen" ;;
+    debian | raspberrypi) cat "$work/chosen" ;;
     raspios) installed_of_raspios ;;
     esac
 }

@@ -18,10 +18,13 @@ publish_card() {
 # The list, whose addresses begin with $publish. Imager asks for name, ssh, Wi-Fi, locale and time zone where a system has an
 # init_format; rpi-preseed is one file on the first partition, which `bramble setup` reads.
 manifest() {
-    local board name_of which tag comma='' packed=$name.img.xz
+    local board name_of which tag comma='' packed=$name.img.xz tags='"pi4-64bit", "pi3-64bit"'
+    # Debian's kernel can't boot a 500 or CM5, and leaves a 5 without its fan.
+    [[ $base == debian ]] || tags='"pi5-64bit", '$tags
     printf '{\n  "imager": {\n    "devices": ['
     for board in "${boards[@]}"; do
         IFS='|' read -r name_of which tag <<<"$board"
+        [[ $tags == *$tag* ]] || continue
         printf '%s\n      {"name": "%s", "description": "%s", "tags": ["%s"], "matching_type": "exclusive", "architecture": "armv8"}' \
             "$comma" "$name_of" "$which" "$tag"
         comma=,
@@ -41,7 +44,7 @@ manifest() {
       "image_download_size": $(stat --format=%s "$packed"),
       "image_download_sha256": "$(sha256sum <"$packed" | cut -d ' ' -f 1)",
       "release_date": "$(date --utc --date="@$SOURCE_DATE_EPOCH" +%F)",
-      "devices": ["pi5-64bit", "pi4-64bit", "pi3-64bit"],
+      "devices": [$tags],
       "architecture": "armv8",
       "init_format": "rpi-preseed"
     }

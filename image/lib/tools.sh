@@ -5,7 +5,7 @@
 tools=(
     apt:apt-get dpkg:dpkg-deb fakeroot:fakeroot systemd:systemctl kmod:depmod erofs-utils:mkfs.erofs
     cryptsetup-bin:veritysetup mtools:mcopy dosfstools:mkfs.vfat e2fsprogs:mke2fs fdisk:sfdisk xz-utils:xz zstd:zstd
-    cpio:cpio binutils:readelf rauc:rauc openssl:openssl squashfs-tools:mksquashfs gzip:gzip git:git
+    cpio:cpio binutils:readelf rauc:rauc openssl:openssl squashfs-tools:mksquashfs gzip:gzip git:git gpg:gpg gpg-agent:gpg-agent busybox:busybox
     device-tree-compiler:dtc debian-archive-keyring:/usr/share/keyrings/debian-archive-trixie-stable.gpg
 )
 
@@ -13,7 +13,7 @@ tools=(
 need_tools() {
     local entry lacking=() PATH=$PATH:/usr/sbin:/sbin
     # For our kernel module (tryboot.sh).
-    [[ $base == raspios ]] || tools+=(gcc-aarch64-linux-gnu:aarch64-linux-gnu-gcc)
+    [[ $base == rasp* ]] || tools+=(gcc-aarch64-linux-gnu:aarch64-linux-gnu-gcc)
     for entry in "${tools[@]}"; do
         command -v "${entry#*:}" >/dev/null || [[ -e ${entry#*:} ]] || lacking+=("${entry%%:*}")
     done

@@ -4,13 +4,13 @@
 # Puts our files and the daemon into the tree.
 add_files() {
     cp -R --no-preserve=ownership "$image/files/." "$tree/"
-    chmod 755 "$tree"/usr/lib/bramble/*
+    find "$tree/usr/lib/bramble" -type f ! -name '*.nft' -exec chmod 755 {} +
     install -m 755 "$daemon" "$tree/usr/bin/bramble"
     if grep -q '\.debug_info' <(readelf --sections --wide "$daemon") && command -v aarch64-linux-gnu-strip >/dev/null; then
         aarch64-linux-gnu-strip --strip-debug "$tree/usr/bin/bramble"
     fi
     mkdir -p "$tree"/{boot/firmware,data,etc/bramble,proc,sys,dev,run,tmp,root,mnt/usb}
-    mkdir -p "$tree"/var/lib/{bramble,containerd,rauc,systemd/timesync} "$tree"/var/{log,tmp,cache}
+    mkdir -p "$tree"/var/lib/{bluetooth,bramble,containerd,rauc,systemd/timesync} "$tree"/var/{log,tmp,cache}
     chmod 1777 "$tree/tmp" "$tree/var/tmp"
     chmod 700 "$tree/root"
     tell_release
@@ -18,13 +18,15 @@ add_files() {
 }
 
 # What the image says of itself.
-tell_release() { printf 'VERSION=%s\nCOMPATIBLE=bramble-arm64\n' "$version" >"$tree/etc/bramble/release"; }
+tell_release() {
+    printf '%s\n' "VERSION=$version" COMPATIBLE=bramble-arm64 ${releases:+"RELEASES=$releases"} >"$tree/etc/bramble/release"
+}
 
 settle_tree() {
     users_of_packages
     certificates
-    links
     systemctl --root="$tree" preset-all
+    links
     systemctl --root="$tree" set-default multi-user.target
     # A read-only /etc has nothing to be brought up to date (systemd compares these with /usr's time at each start).
     echo "TIMESTAMP_NSEC=${SOURCE_DATE_EPOCH}000000000" | tee "$tree/etc/.updated" >"$tree/var/.updated"
@@ -54,7 +56,7 @@ certificates() {
 }
 
 links() {
-    ln -sfn ../run/systemd/resolve/stub-resolv.conf "$tree/etc/resolv.conf"
+    ln -sfn ../run/bramble/resolv.conf "$tree/etc/resolv.conf"
     # `bramble setup` makes it; until then there is no such file, which is UTC.
     ln -sfn ../run/bramble/localtime "$tree/etc/localtime"
     # Debian 13 has none any more, and many a container mounts it.
@@ -69,6 +71,11 @@ links() {
     for file in regulatory.db regulatory.db.p7s; do
         ln -sfn "$file-upstream" "$tree/usr/lib/firmware/$file"
     done
+    # Debian would name a USB adapter after its MAC address, and a Pi 3's Ethernet is one.
+    mkdir -p "$tree/etc/systemd/network"
+    ln -sfn /dev/null "$tree/etc/systemd/network/73-usb-net-by-mac.link"
+    # BlueZ starts when an app first calls it, and only on a board with an adapter.
+    ln -sfn /usr/lib/systemd/system/bluetooth.service "$tree/etc/systemd/system/dbus-org.bluez.service"
     ln -sfn less "$tree/usr/bin/pager"
     ln -sfn nano "$tree/usr/bin/editor"
     ln -sfn ../../bin/busybox "$tree/usr/sbin/devmem"

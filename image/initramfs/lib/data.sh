@@ -35,7 +35,7 @@ has_superblock() {
 
 # Folders, identity, mounts: README's "What lasts".
 last_things() {
-    mkdir -p /new/data/bramble /new/data/containerd /new/data/rauc /new/data/timesync /new/data/setup /new/data/update /new/data/root
+    mkdir -p /new/data/bluetooth /new/data/bramble /new/data/containerd /new/data/rauc /new/data/timesync /new/data/setup /new/data/update /new/data/root
     chmod 700 /new/data/bramble /new/data/setup /new/data/root
     identity
     # Anything that is not bind-mounted below is lost at the next boot. The overlay hides the tmpfs.
@@ -46,6 +46,7 @@ last_things() {
     umount -l /memory
     mount -o bind /new/data/bramble /new/var/lib/bramble
     mount -o bind /new/data/containerd /new/var/lib/containerd
+    mount -o bind /new/data/bluetooth /new/var/lib/bluetooth
     mount -o bind /new/data/rauc /new/var/lib/rauc
     mount -o bind /new/data/timesync /new/var/lib/systemd/timesync
     # The docker command saves its logins there.
