@@ -65,7 +65,7 @@ pub(crate) fn debian_with_libraries(packages: &[&str]) -> Result<PathBuf> {
         &format!("{SUITE} {names}"),
         |folder| {
             let config = tools().join("apt/apt.conf");
-            configure(&config)?;
+            configure(&config, "")?;
             run(apt_get(&config).arg("update")).ok()?;
             let mut simulate = Command::new("apt-get");
             simulate
@@ -94,18 +94,31 @@ pub(crate) fn debian_together(name: &str, packages: &[&str]) -> Result<PathBuf> 
     })
 }
 
+/// The same for the boards' architecture.
+pub(crate) fn debian_for_boards(name: &str, packages: &[&str]) -> Result<PathBuf> {
+    let stamp = format!("{SUITE} {}", packages.join(" "));
+    once(&format!("debian-{name}-arm64"), &stamp, |folder| {
+        let for_arm64 = "APT::Architecture \"arm64\";\nAPT::Architectures \"arm64\";\n";
+        unpack_by(&tools().join("apt-arm64/apt.conf"), for_arm64, folder, packages)
+    })
+}
+
 fn unpack(folder: &Path, packages: &[&str]) -> Result<()> {
-    let config = tools().join("apt/apt.conf");
+    unpack_by(&tools().join("apt/apt.conf"), "", folder, packages)
+}
+
+/// `settings`: more lines for apt's `config`.
+fn unpack_by(config: &Path, settings: &str, folder: &Path, packages: &[&str]) -> Result<()> {
     let download = || {
         ensure!(config.is_file(), "there is no list of packages yet");
-        let mut command = apt_get(&config);
+        let mut command = apt_get(config);
         command.arg("download").args(packages).current_dir(folder);
         run(&mut command).ok().map(drop)
     };
     // The lists may be older than the packages.
     try_twice(folder, download, || {
-        configure(&config)?;
-        let updated = run(apt_get(&config).arg("update")).ok();
+        configure(config, settings)?;
+        let updated = run(apt_get(config).arg("update")).ok();
         updated
             .context("cannot get Debian 13's list of packages")
             .map(drop)
@@ -265,7 +278,7 @@ pub(crate) fn mirror() -> Result<String> {
 }
 
 /// Writes a configuration for apt that knows [`SUITE`] only, and keeps all that it learns to itself.
-fn configure(config: &Path) -> Result<()> {
+fn configure(config: &Path, settings: &str) -> Result<()> {
     let apt = config.parent().context("a file without a folder")?;
     for folder in ["lists/partial", "cache/archives/partial", "sources"] {
         fs::create_dir_all(apt.join(folder))?;
@@ -285,7 +298,7 @@ fn configure(config: &Path) -> Result<()> {
         "Dir::State::Lists \"{apt}/lists\";\nDir::State::status \"{apt}/status\";\nDir::Cache \"{apt}/cache\";\n\
          Dir::Etc::sourcelist \"/dev/null\";\nDir::Etc::sourceparts \"{apt}/sources\";\nAPT::Sandbox::User \"root\";\n"
     );
-    fs::write(config, text).map_err(Into::into)
+    fs::write(config, text + settings).map_err(Into::into)
 }
 
 fn apt_get(config: &Path) -> Command {

@@ -45,9 +45,10 @@ const PACKAGES: [&str; 30] = [
     "zlib1g",
 ];
 /// Files of these packages that the image does without.
-const UNNEEDED: [&str; 4] = [
+const UNNEEDED: [&str; 5] = [
     "usr/lib/postgresql/17/lib/bitcode",
     "usr/lib/x86_64-linux-gnu/gconv",
+    "usr/lib/aarch64-linux-gnu/gconv",
     "usr/share/doc",
     "usr/share/locale",
 ];
@@ -94,6 +95,34 @@ impl Postgres {
             log: lab.name().logs().join("postgresql.log"),
             image,
         })
+    }
+
+    /// Writes the image's files for arm64 into a folder, and returns their archive for `docker import`. The programs are not on its `PATH`.
+    ///
+    /// # Errors
+    /// When a package cannot be had.
+    pub fn archive_for_boards(folder: &Path) -> Result<PathBuf> {
+        let files =
+            packages::debian_for_boards("postgresql", &[&PACKAGES[..], &["busybox-static"]].concat())?;
+        let (root, archive) = (folder.join("postgresql"), folder.join("postgresql.tar"));
+        fs::create_dir_all(&root)?;
+        fill(&root, &files)?;
+        symlink("usr/lib", root.join("lib"))?;
+        symlink("usr/bin", root.join("bin"))?;
+        for program in ["sh", "rm", "mv", "sync"] {
+            symlink("busybox", root.join("usr/bin").join(program))?;
+        }
+        crate::run(
+            Command::new("tar")
+                .arg("--create")
+                .arg("--file")
+                .arg(&archive)
+                .arg("--directory")
+                .arg(&root)
+                .arg("."),
+        )
+        .ok()?;
+        Ok(archive)
     }
 
     /// Moves the image's tag to a release that runs a shell script, and returns the tag's new digest.
@@ -144,7 +173,9 @@ fn defaults() -> serde_json::Value {
 fn fill(root: &Path, files: &Path) -> Result<()> {
     registry::copy(files, root)?;
     for unneeded in UNNEEDED {
-        fs::remove_dir_all(root.join(unneeded))?;
+        if root.join(unneeded).exists() {
+            fs::remove_dir_all(root.join(unneeded))?;
+        }
     }
     symlink("usr/lib64", root.join("lib64"))?;
     // A new volume takes over the mode of the folder that it is mounted at.

@@ -120,9 +120,21 @@ impl Machine {
     /// # Errors
     /// When it doesn't within `deadline`.
     pub fn shut_down(&mut self, deadline: Duration) -> Result<()> {
+        let life = self
+            .life
+            .as_ref()
+            .with_context(|| format!("{} is off", self.name()))?;
+        life.order(&json!({ "execute": "system_powerdown" }))?;
+        self.await_off(deadline)
+    }
+
+    /// Waits until the board has switched itself off.
+    ///
+    /// # Errors
+    /// When it doesn't within `deadline`.
+    pub fn await_off(&mut self, deadline: Duration) -> Result<()> {
         let name = self.name().to_owned();
         let life = self.life.take().with_context(|| format!("{name} is off"))?;
-        life.order(&json!({ "execute": "system_powerdown" }))?;
         let off = wait_for(&format!("{name} off"), deadline, || {
             Ok((!life.goes_on()).then_some(()))
         });

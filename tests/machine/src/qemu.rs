@@ -35,7 +35,12 @@ pub struct Hardware {
     pub processors: u32,
     /// Memory in MiB.
     pub memory: u32,
+    /// True if an empty USB disk is plugged in.
+    pub has_usb_disk: bool,
 }
+
+/// The file of a machine's USB disk, beside its card.
+pub(super) const USB_DISK: &str = "usb.img";
 
 /// QEMU's machines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,6 +59,7 @@ impl Hardware {
         model: Model::Pi4,
         processors: 2,
         memory: 1024,
+        has_usb_disk: false,
     };
     /// The same with one processor, for several boards on one computer: emulated processors wait for each other, and longest for one that
     /// has none of the computer's.
@@ -67,6 +73,7 @@ impl Hardware {
         model: Model::Pi3,
         processors: 4,
         memory: 1024,
+        has_usb_disk: false,
     };
 
     /// The serial port that the kernel's `serial0` is.
@@ -155,7 +162,11 @@ impl Boot {
                 self.hardware.serial(),
                 self.command_line
             ),
-            Kind::Pi3 => format!("{} {FASTER} module_blacklist={PI3_WATCHDOG}", self.command_line),
+            // The firmware would add the number of UARTs, which Raspberry Pi's kernel builds with none.
+            Kind::Pi3 => format!(
+                "{} {FASTER} 8250.nr_uarts=2 module_blacklist={PI3_WATCHDOG}",
+                self.command_line
+            ),
         };
         add(["-append".as_ref(), command_line.as_ref()]);
         if let Some(initramfs) = &self.initramfs {
@@ -179,6 +190,15 @@ impl Boot {
                     // Nobody starts from the network, and not every machine has the program for it.
                     format!("virtio-net-pci,netdev=lan,mac={},romfile=", self.mac).as_ref(),
                 ]);
+                if self.hardware.has_usb_disk {
+                    let disk = self.card.with_file_name(USB_DISK);
+                    add([
+                        "-drive".as_ref(),
+                        &file("id=usb,if=none,format=raw,cache=unsafe,file=", &disk, ""),
+                    ]);
+                    add(["-device".as_ref(), "qemu-xhci".as_ref()]);
+                    add(["-device".as_ref(), "usb-storage,drive=usb".as_ref()]);
+                }
                 add(["-device".as_ref(), "virtio-rng-pci".as_ref()]);
                 add(["-device".as_ref(), "i6300esb".as_ref()]);
                 add([

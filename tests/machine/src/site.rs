@@ -78,6 +78,9 @@ impl Site {
         )?;
         fs::create_dir_all(&dir)?;
         card.put(BRAMBLE, files)?;
+        if hardware.has_usb_disk {
+            fs::File::create(card.file().with_file_name(crate::qemu::USB_DISK))?.set_len(2 << 30)?;
+        }
         let machine = Machine::new(&self.name, number, hardware, card, &dir, Arc::clone(&self.lan))?;
         self.machines.push(machine);
         Ok(self.machine(usize::from(number)))

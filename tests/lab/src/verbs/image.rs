@@ -4,12 +4,14 @@ pub(super) mod boot;
 mod checks;
 pub(super) mod cluster;
 mod cuts;
+mod home;
 mod imager;
 mod old_eeprom;
 pub(super) mod over_release;
-mod raspi3b;
+pub(super) mod raspi3b;
 mod rolling;
 mod shell;
+mod small;
 mod update;
 mod update_cuts;
 mod updating;
@@ -69,10 +71,14 @@ pub enum Part {
     OldEeprom,
     /// Power cuts at five points while an update is sent and written: the next boot succeeds, and another `bramble update` resumes
     UpdateCuts,
-    /// The same at five points from the update's restart on
+    /// The same at four points from the update's restart on
     TrialCuts,
     /// Three machines updated by one `bramble update`, never without a quorum
     Rolling,
+    /// A machine of 512 MB: an app and its backup, a container that takes all memory, its name servers, an idle card
+    Small,
+    /// Two machines: an app with PostgreSQL, a route and a backup; an update whose leader loses power; a rollback
+    Home,
     /// QEMU's Raspberry Pi 3 finds and mounts the card (slow)
     Raspi3b,
 }
@@ -131,6 +137,8 @@ impl Part {
             Part::UpdateCuts => update_cuts::cut_at(&update_cuts::WRITING, task, story),
             Part::TrialCuts => update_cuts::cut_at(&update_cuts::TRIAL, task, story),
             Part::Rolling => rolling::rolling(task, story),
+            Part::Small => small::small(task, story),
+            Part::Home => home::home(task, story),
             Part::Raspi3b => raspi3b::raspi3b(task, story),
         }
     }

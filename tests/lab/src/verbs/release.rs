@@ -14,6 +14,7 @@ use super::{
     image::{
         Task, boot, cluster,
         over_release::{NewRelease, over_release},
+        raspi3b,
     },
     install::run_service,
     setup::Setup,
@@ -42,7 +43,7 @@ impl Release {
     pub fn run(self) -> Result<()> {
         let folder = self.folder.canonicalize();
         let folder = folder.with_context(|| format!("no folder {}", self.folder.display()))?;
-        let version = &version_in(&folder)?;
+        let version = &between(&folder, "bramble-", "-debian.raucb")?;
         show(
             Command::new("sha256sum")
                 .args(["--check", "--quiet", "SHA256SUMS"])
@@ -52,7 +53,10 @@ impl Release {
         setup::machines(|what| println!("{what}"))?;
 
         let unpacked = tempfile::tempdir()?;
-        let package = folder.join(format!("bramble_{version}_amd64.deb"));
+        let package = folder.join(format!(
+            "bramble_{}_amd64.deb",
+            between(&folder, "bramble_", "_amd64.deb")?
+        ));
         show(
             Command::new("dpkg-deb")
                 .arg("--extract")
@@ -60,7 +64,7 @@ impl Release {
                 .arg(unpacked.path()),
         )?;
         let (bundle, certificate) = (
-            folder.join(format!("bramble-{version}.raucb")),
+            folder.join(format!("bramble-{version}-debian.raucb")),
             folder.join("update.pem"),
         );
         let new = NewRelease {
@@ -70,7 +74,9 @@ impl Release {
             // A published image must accept the bundle as it is.
             certificate: self.last.is_none().then_some(&certificate),
         };
-        let image = Task::of(&folder.join(format!("bramble-{version}.img.xz")))?;
+        // Raspberry Pi's kernel only boots in QEMU's Pi 3, which has no network.
+        let for_boards = Task::of(&folder.join(format!("bramble-{version}.img.xz")))?;
+        let image = Task::of(&folder.join(format!("bramble-{version}-debian.img.xz")))?;
         let last = Task::of(&self.last.map_or_else(image_of_last_release, Ok)?)?;
         if self.prepare {
             return Ok(());
@@ -79,26 +85,27 @@ impl Release {
             Story::new("over-release", |story| over_release(&last, &new, story)),
             Story::new("package", |_| run_service(new.program)),
             Story::new("boot", |story| boot::boot(&image, story)),
+            Story::new("raspi3b", |story| raspi3b::raspi3b(&for_boards, story)),
             Story::new("cluster", |story| cluster::cluster(&image, story)),
         ];
         story::run_all(stories)
     }
 }
 
-/// The version in the name of the folder's bundle.
-fn version_in(folder: &Path) -> Result<String> {
+/// The rest of the name of a file in the folder that has this prefix and suffix.
+fn between(folder: &Path, prefix: &str, suffix: &str) -> Result<String> {
     let mut names = fs::read_dir(folder)?.flatten().map(|entry| entry.file_name());
-    let version = names.find_map(|name| {
+    let found = names.find_map(|name| {
         Some(
             name.to_str()?
-                .strip_prefix("bramble-")?
-                .strip_suffix(".raucb")?
+                .strip_prefix(prefix)?
+                .strip_suffix(suffix)?
                 .to_owned(),
         )
     });
-    version.with_context(|| {
+    found.with_context(|| {
         format!(
-            "{} has no bramble-VERSION.raucb: give a folder of image/release",
+            "{} has no {prefix}VERSION{suffix}: give a folder of image/release",
             folder.display()
         )
     })

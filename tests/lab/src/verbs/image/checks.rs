@@ -137,6 +137,15 @@ pub fn fetched(machine: &Machine, port: u16) -> Result<String> {
     })
 }
 
+/// Waits until a command succeeds and prints this text.
+pub fn prints(machine: &Machine, command: &str, text: &str) -> Result<()> {
+    machine.wait_for(&format!("{text:?} from {command}"), DEED, || {
+        let said = machine.sh(command).ok()?;
+        ensure!(said.contains(text), "{said}");
+        Ok(Some(()))
+    })
+}
+
 /// With `--keep`: says how to get in, and waits for Enter.
 pub fn keep(task: &Task, site: &Site) -> Result<()> {
     if !task.keep {

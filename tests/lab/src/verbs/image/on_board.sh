@@ -32,6 +32,10 @@ home_lasts() { echo kept >/root/note && grep kept /data/root/note && rm /root/no
 own_name_resolves() { getent hosts "$(hostname).local" && resolvectl mdns | grep -E '^Link.*\(e.*: resolve'; }
 memory_maps() { sysctl -n vm.max_map_count | grep -x 1048576; }
 drivers() { modinfo --field name snd-usb-audio uvcvideo dvb-usb-rtl28xxu rtl2832 btusb hci_uart ahci r8169 igc xfs; }
+interface_names() { ip link show eth0 | grep 'altname en' && ip -o link show "$(ip link show eth0 | sed -n 's/.*altname //p' | head -n 1)" | grep -o eth0; }
+port_53_is_free() { ! ss -Hlntu 'sport = :53' | grep . && grep -x 'nameserver 127.0.0.53' /etc/resolv.conf && getent -s dns hosts localhost; }
+memory_is_reserved() { grep -vx max /sys/fs/cgroup/bramble/memory.max && grep -vx 0 /sys/fs/cgroup/system.slice/bramble.service/memory.min; }
+bluez_waits() { busctl list --activatable --no-legend | grep -o org.bluez && ! systemctl is-active bluetooth; }
 tables() { nft list tables | grep .; }
 slot() { cat /run/bramble/boot; }
 memory() { free -m | busybox awk '/Mem:/ { print "used " $3 " of " $2 " MB" }'; }
@@ -62,6 +66,10 @@ check compose docker compose version
 check mdns own_name_resolves
 check memory-maps memory_maps
 check drivers drivers
+check interface-names interface_names
+check port-53 port_53_is_free
+check reserve memory_is_reserved
+check bluez bluez_waits
 check slot slot
 check memory memory
 check boot clock

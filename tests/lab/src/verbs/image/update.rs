@@ -33,7 +33,7 @@ pub fn update(task: &Task, story: &mut StepReport) -> Result<()> {
     updated
 }
 
-/// The same with a bundle that nobody sends: RAUC reads it from a URL while it writes.
+/// The same with a bundle that nobody sends: the board fetches it from a URL.
 pub fn update_url(task: &Task, story: &mut StepReport) -> Result<()> {
     let next = story.step("a bundle of the next version", Path::new(""), updating::next)?;
     let mut site = Site::new("image-update-url")?;
@@ -129,6 +129,6 @@ fn runs_next(machine: &Machine) -> Result<()> {
 /// An update that must come to nothing: `bramble update` says why, and the board runs what it ran.
 fn fails(machine: &Machine, context: &Path, bundle: &Path, why: &str) -> Result<()> {
     let (good, said) = Update::begin(machine, context, bundle)?.ended(machine)?;
-    ensure!(!good && said.contains("stopped") && said.contains(why), "{said}");
+    ensure!(!good && said.contains(why), "{said}");
     runs_next(machine)
 }

@@ -7,7 +7,7 @@ use machine::{Hardware, Machine, Site};
 
 use super::{
     Task,
-    checks::{BOOT, card_of, member, reachable},
+    checks::{BOOT, card_of, member, prints, reachable},
     cuts::works,
     story::StepReport,
     updating::{self, NEXT, UPDATE, Update, context, slots},
@@ -30,8 +30,6 @@ pub enum Moment {
     Judged,
     /// The new version's slot becomes the usual one.
     Kept,
-    /// The board is being given tasks again.
-    Restored,
 }
 
 /// The moments before the restart.
@@ -47,12 +45,11 @@ pub const WRITING: [(Moment, &str); 5] = [
 ];
 
 /// The moments from the restart on.
-pub const TRIAL: [(Moment, &str); 5] = [
+pub const TRIAL: [(Moment, &str); 4] = [
     (Moment::Restarting, "the board restarts"),
     (Moment::Tried, "the trial begins"),
     (Moment::Judged, "the trial is judged"),
     (Moment::Kept, "its slot becomes the usual one"),
-    (Moment::Restored, "the board gets tasks again"),
 ];
 
 pub fn cut_at(moments: &[(Moment, &str)], task: &Task, story: &mut StepReport) -> Result<()> {
@@ -68,12 +65,19 @@ pub fn cut_at(moments: &[(Moment, &str)], task: &Task, story: &mut StepReport) -
     let first = slots(machine)?.version;
     for (moment, words) in moments {
         story.step(&format!("cut when {words}"), &log, || {
-            let mut run = Update::begin(machine, &context, &next)?;
-            moment.comes(machine, &mut run, &next)?;
+            let _run = Update::begin(machine, &context, &next)?;
+            moment.comes(machine, &next)?;
             machine.cut_power()
         })?;
         machine.power_on()?;
         let now = story.step("  and the next start works", &log, || {
+            // The operation resumes, and fails or finishes.
+            reachable(machine)?;
+            prints(
+                machine,
+                "bramble operation ls >/run/all && ! grep -vE 'STATE$|done$|failed' /run/all && echo idle",
+                "idle",
+            )?;
             works(machine)?;
             slots(machine)
         })?;
@@ -103,7 +107,7 @@ pub fn cut_at(moments: &[(Moment, &str)], task: &Task, story: &mut StepReport) -
 
 impl Moment {
     /// Waits for it.
-    fn comes(self, machine: &Machine, run: &mut Update, bundle: &Path) -> Result<()> {
+    fn comes(self, machine: &Machine, bundle: &Path) -> Result<()> {
         match self {
             Moment::Sent(percent) => {
                 let bytes = fs::metadata(bundle)?.len() * percent / 100;
@@ -112,7 +116,7 @@ impl Moment {
                     &format!("[ \"$(stat -c %s /data/update/bundle.raucb)\" -ge {bytes} ]"),
                 )
             }
-            Moment::Checked => run.says(machine, "checking the bundle"),
+            Moment::Checked => until(machine, "pgrep -f 'rauc [i]nfo'"),
             Moment::Written(partition, mib) => {
                 // proc_diskstats(5): the seventh number counts sectors.
                 let count = format!(
@@ -120,7 +124,10 @@ impl Moment {
                 );
                 until(machine, &format!("{{ {count}; [ \"$7\" -ge {} ]; }}", mib * 2048))
             }
-            Moment::Restarting => run.says(machine, "restarting"),
+            Moment::Restarting => {
+                until(machine, "[ -e /data/update/written.json ]")?;
+                until(machine, "[ ! -e /data/update/written.json ]")
+            }
             Moment::Tried => machine.expect("bramble: trying version", UPDATE).map(drop),
             Moment::Judged => {
                 machine.expect("bramble: trying version", UPDATE)?;
@@ -135,7 +142,6 @@ impl Moment {
                     "[ \"$(sed -n 3p /boot/firmware/autoboot.txt)\" = boot_partition=3 ]",
                 )
             }
-            Moment::Restored => run.says(machine, "taking tasks again"),
         }
     }
 }

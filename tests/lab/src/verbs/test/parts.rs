@@ -92,6 +92,9 @@ const UPDATES: &[&str] = &[
     "daemon/clients/cli/src/update",
     "daemon/clients/workflows/src/update",
     "daemon/api/server/src/routes/updates",
+    "daemon/cluster/plan/src/operations/system",
+    "daemon/controllers/src/operations/system",
+    "daemon/spec/src/rollout",
 ];
 const REPLICATION: &[&str] = &[
     "daemon/storage/drbd",
@@ -121,7 +124,7 @@ const RELEASE_BUILD: Part = Part {
 };
 
 /// The parts that `--all` adds, in their order.
-pub const SECOND_TIER: [&Part; 26] = [
+pub const SECOND_TIER: [&Part; 28] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
@@ -342,13 +345,34 @@ pub const SECOND_TIER: [&Part; 26] = [
     &IMAGE_BUILD,
     &Part {
         name: "image",
-        covers: "The image in QEMU: a Pi 3, a board's shell; the base raspios",
+        covers: "The image in QEMU: a Pi 3, a board's shell; the bases raspberrypi and raspios",
         needs: &[&IMAGE_BUILD],
         paths: &[SYSTEM],
         work: Work::Commands(&[
             "cargo lab image --image target/image/bramble-lab.img --only raspi3b --only shell",
+            "image/test-raspberrypi",
             "image/test-raspios",
         ]),
+    },
+    &Part {
+        name: "image-small",
+        covers: "A machine of 512 MB: a backup, a container that takes all memory, name servers, an idle card",
+        needs: &[&IMAGE_BUILD],
+        paths: &[
+            SYSTEM,
+            &[
+                "daemon/engine/runtime/src/memory",
+                "daemon/controllers/src/upkeep",
+            ],
+        ],
+        work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only small"]),
+    },
+    &Part {
+        name: "image-home",
+        covers: "Two machines with an app, a USB disk and a backup; an update whose leader loses power; a rollback",
+        needs: &[&BUILD, &IMAGE_BUILD],
+        paths: &[SYSTEM, UPDATES],
+        work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only home"]),
     },
     &Part {
         name: "image-imager",
