@@ -17,9 +17,9 @@ pub(crate) fn total() -> Option<u64> {
     nix::sys::sysinfo::sysinfo().ok().map(|info| info.ram_total())
 }
 
-/// The reserve on a board with Bramble's image. A board of 512 MB has to get by with less.
+/// The reserve on a board with Bramble's image. A board of 512 MB leaves half to its containers.
 pub fn default_reserve() -> u64 {
-    RESERVE.min(total().unwrap_or_default() / 5 * 2)
+    RESERVE.min(total().unwrap_or_default() / 2)
 }
 
 /// The bytes that containers may have: at least a tenth, whatever the settings say.

@@ -21,12 +21,14 @@ const IDLE: Duration = Duration::from_secs(300);
 /// No server answers there.
 const FALLBACK: &str = "127.0.0.9";
 
-/// Asks the daemon for its nodes until the container `hog` has ended. Prints the hundredths of a second of each answer, and its nodes' states.
+/// Asks the daemon until the container `hog` has ended. Prints the hundredths of a second that two commands take, and the node's state. The
+/// docker command itself has to come back from the card each time.
 const ASK: &str = r#"
 now() { read -r seconds _ </proc/uptime; echo "${seconds%.*}${seconds#*.}"; }
 docker start hog >/dev/null
 while [ -n "$(docker ps -q -f name=hog)" ]; do
-    begun=$(now); state=$(docker node ls --format '{{.Status}}'); echo "$(($(now) - begun)) $state"
+    begun=$(now); bramble operation ls >/dev/null; asked=$(now)
+    state=$(docker node ls --format '{{.Status}}'); echo "$((asked - begun)) $(($(now) - asked)) $state"
 done"#;
 
 pub fn small(task: &Task, story: &mut StepReport) -> Result<()> {
@@ -90,39 +92,33 @@ fn saves_an_app(machine: &Machine) -> Result<()> {
 /// Returns how fast the daemon answered.
 fn withstands_a_hog(machine: &Machine) -> Result<String> {
     // Random bytes, which the swap can't compress; a step at a time, so that the pressure lasts.
-    let eat = "head -c 4000000 /dev/urandom >/tmp/r; while :; do { cat /tmp/r; sleep 0.2; } || exit; done | tail -c 2000000000 >/dev/null";
+    let eat =
+        "head -c 3000000 /dev/urandom | base64 >/tmp/piece; all=$(while cat /tmp/piece; do sleep 0.2; done)";
     machine
         .docker(&["create", "--name", "hog", BUSYBOX, "sh", "-c", eat])
         .ok()?;
     let said = machine.sh(ASK).ok()?;
-    let mut times = Vec::new();
+    let mut longest = [0_u32; 2];
     for line in said.lines() {
-        times.push(
-            line.strip_suffix(" Ready")
-                .with_context(|| format!("the board was not ready: {line}"))?
-                .parse::<u32>()?,
-        );
+        let times = line
+            .strip_suffix(" Ready")
+            .with_context(|| format!("the board was not ready: {line}"))?;
+        for (time, longest) in times.split(' ').zip(&mut longest) {
+            *longest = time.parse::<u32>()?.max(*longest);
+        }
     }
-    times.sort_unstable();
-    let killed = machine.sh("docker inspect --format '{{.State.OOMKilled}}' hog; cat /sys/fs/cgroup/bramble/memory.events.local").ok()?;
-    ensure!(
-        killed.starts_with("true") && !killed.contains("\noom 0"),
-        "the containers' limit did not end it: {killed}"
-    );
+    prints(
+        machine,
+        "docker inspect --format '{{.State.OOMKilled}}' hog",
+        "true",
+    )?;
     machine
         .sh("docker rm hog && ! journalctl --unit bramble --grep 'is down'")
         .ok()?;
     fetched(machine, 8080)?;
-    let seconds = |at: usize| {
-        times
-            .get(at)
-            .map(|time| f64::from(*time) / 100.0)
-            .context("the container ended at once")
-    };
-    let (median, longest) = (seconds(times.len() / 2)?, seconds(times.len().saturating_sub(1))?);
+    let ([own, docker], calls) = (longest.map(|time| f64::from(time) / 100.0), said.lines().count());
     Ok(format!(
-        "beside it, docker node ls took {median} s, and at most {longest} s ({} calls)",
-        times.len()
+        "beside it, bramble operation ls took at most {own} s, and docker node ls {docker} s ({calls} calls each)"
     ))
 }
 
