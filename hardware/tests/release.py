@@ -40,6 +40,7 @@ class Release(unittest.TestCase):
         for name in ("release", "package", "bramble.svg"):
             shutil.copy(REPOSITORY / "image" / name, self.clone / "image")
         for name, text in {"image/build": BUILD, "image/test": '#!/bin/sh\n[ -z "$BAD_IMAGE" ]\n', "image/lib/tools.sh": "need_tools() { :; }\n",
+                           "image/test-raspberrypi": "#!/bin/sh\necho FINGERPRINT\n",
                            "LICENSE": "", "Cargo.toml": 'version = "1.2.0"\n', ".gitignore": "/target\n*.key\n"}.items():
             (self.clone / name).write_text(text)
             (self.clone / name).chmod(0o755)
@@ -79,12 +80,22 @@ class Release(unittest.TestCase):
         files = {file.name: file.read_bytes() for file in (self.clone / "target/publish/v1.2.0").iterdir()}
         sums = dict(line.split()[::-1] for line in files.pop("SHA256SUMS").decode().splitlines())
         self.assertEqual(sums, {name: hashlib.sha256(content).hexdigest() for name, content in files.items()})
-        self.assertEqual(sorted(files), ["bramble-1.2.0-aarch64", "bramble-1.2.0.img.xz", "bramble-1.2.0.packages.txt", "bramble-1.2.0.raucb",
+        self.assertEqual(sorted(files), ["bramble-1.2.0-aarch64", "bramble-1.2.0-debian.img.xz", "bramble-1.2.0-debian.raucb", "bramble-1.2.0.img.xz",
+                                         "bramble-1.2.0.packages.txt", "bramble-1.2.0.raucb", "bramble.raucb",
                                          "bramble.rpi-imager-manifest", "bramble.service", "bramble.svg", "bramble_1.2.0_amd64.deb",
                                          "bramble_1.2.0_arm64.deb", "update.pem"])
         listed = json.loads(files["bramble.rpi-imager-manifest"])["os_list"][0]
         self.assertEqual([listed[field] for field in ("name", "url", "icon", "image_download_sha256")],
                          ["Bramble 1.2.0", f"{URL}/bramble-1.2.0.img.xz", f"{URL}/bramble.svg", sums["bramble-1.2.0.img.xz"]])
+
+    def test_a_rebuild_has_a_version_of_its_own_and_is_offered_to_a_pi_5(self):
+        """Boards only install a version that they don't have. Debian's kernel does not fit a Pi 5."""
+        self.shell("git tag v1.2.0.20270104")
+        self.assertEqual(self.release("--tag", "v1.2.0.20270104").returncode, 0)
+        self.assertTrue((self.clone / "target/publish/v1.2.0.20270104/bramble-1.2.0.20270104.raucb").exists())
+        for folder, is_offered in {"image.release": True, "image.release-debian": False}.items():
+            listed = json.loads((self.clone / "target" / folder / "bramble.rpi-imager-manifest").read_text())
+            self.assertEqual("pi5-64bit" in listed["os_list"][0]["devices"], is_offered)
 
     def test_a_development_package_is_older_than_its_release_and_leaves_the_kernel_alone(self):
         """The image's settings for panics and swap would be wrong on a PC."""

@@ -236,8 +236,7 @@ mod tests {
 
     #[test]
     fn the_socket_can_be_named_wherever_volumes_come_back() {
-        let others = ["name", "cluster"].map(|name| Arg::new(name).long(name));
-        let command = Restore::augment_args(Command::new("restore").args(others));
+        let command = Restore::augment_args(Command::new("restore").arg(Arg::new("name").long("name")));
         for (words, is_taken) in [("--volume db", true), ("--lost", true), ("--name x", false)] {
             let line = format!("restore --api /socket {words}");
             let read = command.clone().try_get_matches_from(line.split(' '));

@@ -12,7 +12,7 @@ use workflows::update::{Options, Rollout, Source, latest_release, release_policy
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  bramble update --latest --dry-run                        show the latest release, and the boards that lack it
+  bramble update --latest --dry-run                        show the latest release, and the plan
   bramble update --latest                                  install the latest release
   bramble update --releases auto --window 'Sun 03:00-05:00 Europe/Berlin'
                                                            install new releases by themselves
@@ -32,8 +32,13 @@ Bramble's image are named and skipped.
 The managers carry on if this command ends. The first failure stops the update; boards that are already
 updated keep the new system. To resume, run the same command again.";
 
+const USAGE: &str = "\
+bramble update [OPTIONS] <--latest|--bundle <FILE>|--url <URL>>
+       bramble update [--releases <MODE>] [--window <WINDOW>] [--releases-url <URL>]";
+
 /// `bramble update`
 #[derive(Args)]
+#[command(override_usage = USAGE)]
 #[command(group(ArgGroup::new("source").args(["bundle", "url", "latest"]).conflicts_with("settings")))]
 #[command(group(ArgGroup::new("settings").args(["releases", "window", "releases_url"]).multiple(true)))]
 #[command(group(ArgGroup::new("task").args(["bundle", "url", "latest", "releases", "window", "releases_url"]).multiple(true).required(true)))]
@@ -50,10 +55,10 @@ pub struct Update {
     /// Install the bundle even if it is older than a board's system.
     #[arg(long, conflicts_with = "settings")]
     allow_older: bool,
-    /// What to do about new releases, which the cluster looks for daily [default: unchanged, or notify].
-    #[arg(long, value_name = "MODE", value_parser = ["off", "notify", "auto"])]
+    /// What to do about new releases: off, notify or auto [default: notify].
+    #[arg(long, value_name = "MODE", value_parser = ["off", "notify", "auto"], hide_possible_values = true)]
     releases: Option<String>,
-    /// Times at which an automatic update may begin [default: unchanged, or 03:00-05:00 UTC].
+    /// Times at which an automatic update may begin [default: 03:00-05:00 UTC].
     #[arg(long)]
     window: Option<String>,
     /// URL of the latest release's bundle; "" for the one that the boards' image names.
