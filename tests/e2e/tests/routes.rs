@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use bramble_e2e::{TIMEOUT, contains, docker, mdns, refused, settled};
 use lab::{Board, Lab, Style};
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpStream};
 
 /// A client beyond the LAN's router.
 const STRANGER: &str = "203.0.113.9";
@@ -13,7 +13,7 @@ fn boards_serve_routes() -> Result<()> {
     names_lead_to_services(&Lab::up("routes", 3)?)
 }
 
-fn on_switch(lab: &Lab, command: &[&str]) -> Result<String> {
+pub fn on_switch(lab: &Lab, command: &[&str]) -> Result<String> {
     let namespace = format!("--net={}", lab.switch().display());
     lab::call("nsenter", &[&[namespace.as_str()], command].concat())
 }
@@ -54,6 +54,9 @@ pub fn names_lead_to_services(lab: &Lab) -> Result<()> {
     lab.part("every board answers", || every_board_answers(lab))?;
     lab.part("a name has one owner", || a_name_has_one_owner(lab))?;
     lab.part("reach", || strangers_reach_only_public_routes(lab))?;
+    lab.part("confinement", || {
+        the_proxy_is_confined_and_its_limits_are_logged(lab)
+    })?;
     lab.part("updates", || updates_lose_no_request(lab))?;
     lab.part("a crash", || {
         lab::call("kill", &["-KILL", &proxies(first)[0].to_string()])?;
@@ -139,7 +142,56 @@ fn strangers_reach_only_public_routes(lab: &Lab) -> Result<()> {
     let ask = |host| get(lab, host, &url, &["--interface", STRANGER]);
     contains(&ask("blog.example.org")?, STRANGER)?;
     contains(&ask("photos.local")?, "404 Not Found")?;
-    contains(&ask("other.local")?, "404 Not Found")
+    contains(&ask("other.local")?, "404 Not Found")?;
+    let resolve = format!("photos.local:443:{}", board.address());
+    let tls = |from| {
+        get(
+            lab,
+            "photos.local",
+            "https://photos.local",
+            &["-k", "--resolve", &resolve, "--interface", from],
+        )
+    };
+    lab.wait_for("HTTPS", TIMEOUT, || tls("10.9.0.1").map(Some))?;
+    ensure!(
+        tls(STRANGER).is_err(),
+        "a stranger got a private route's certificate"
+    );
+    let page = |from| {
+        get(
+            lab,
+            "x",
+            &format!("{}:2378", board.address()),
+            &["--interface", from],
+        )
+    };
+    page("10.9.0.1")?;
+    ensure!(page(STRANGER).is_err(), "a stranger got the web page");
+    Ok(())
+}
+
+fn the_proxy_is_confined_and_its_limits_are_logged(lab: &Lab) -> Result<()> {
+    let board = lab.board(3);
+    let folder = format!("/proc/{}", proxies(board)[0]);
+    let status = std::fs::read_to_string(format!("{folder}/status"))?;
+    for line in [
+        "Uid:\t65379\t65379\t65379",
+        "CapPrm:\t0000000000000000",
+        "NoNewPrivs:\t1",
+    ] {
+        contains(&status, line)?;
+    }
+    let files = std::fs::read_dir(format!("{folder}/root"));
+    ensure!(
+        files.into_iter().flatten().flatten().count() == 0,
+        "the proxy has files"
+    );
+    let to = SocketAddr::from((board.address(), 80));
+    let _flood: Vec<TcpStream> =
+        lab.on_switch(move || (0..300).map(|_| Ok(TcpStream::connect(to)?)).collect())?;
+    lab::must_become("the limit in the log", TIMEOUT, || {
+        contains(&std::fs::read_to_string(board.log())?, "connection limit reached")
+    })
 }
 
 /// A rolling update of the service, a crash of a daemon, and an update of that daemon, all under load.

@@ -57,7 +57,18 @@ impl Pool {
     /// # Errors
     /// If the pool or the source is at its limit.
     pub fn admit(&self, source: Source) -> Result<Ticket, Refusal> {
-        let evicted = CancellationToken::new();
+        self.issue(source, CancellationToken::new())
+    }
+
+    /// Admits a request of a connection that has a ticket of another pool. Evicting the request ends the connection.
+    ///
+    /// # Errors
+    /// If the pool or the source is at its limit.
+    pub fn admit_request(&self, connection: &Ticket) -> Result<Ticket, Refusal> {
+        self.issue(connection.0.source, connection.0.evicted.clone())
+    }
+
+    fn issue(&self, source: Source, evicted: CancellationToken) -> Result<Ticket, Refusal> {
         let seat = self.seat(source, &evicted);
         let seat = Mutex::new(seat.map_err(|full| self.refuse(source, full))?);
         Ok(Ticket(Arc::new(Holder {

@@ -24,15 +24,6 @@ impl Source {
     }
 }
 
-/// True for an IPv6 client outside the LAN: its address is global, and not in the /64 of the board's address `local`.
-pub fn is_remote_ipv6(peer: IpAddr, local: IpAddr) -> bool {
-    let (IpAddr::V6(peer), IpAddr::V6(local)) = (peer.to_canonical(), local) else {
-        return false;
-    };
-    let is_private = peer.is_loopback() || peer.is_unicast_link_local() || peer.is_unique_local();
-    !is_private && peer.to_bits() >> 64 != local.to_bits() >> 64
-}
-
 impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
@@ -42,21 +33,6 @@ impl fmt::Display for Source {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_global_addresses_of_other_networks_are_remote() {
-        for (peer, local, is_remote) in [
-            ("::ffff:203.0.113.7", "::ffff:192.0.2.1", false),
-            ("fe80::7", "fe80::1", false),
-            ("fd00:7::7", "2001:db8::1", false),
-            ("2001:db8::7", "2001:db8::1", false),
-            ("2001:db8:0:1::7", "2001:db8::1", true),
-            ("2001:db8::7", "fd00::1", true),
-        ] {
-            let found = is_remote_ipv6(peer.parse().unwrap(), local.parse().unwrap());
-            assert_eq!(found, is_remote, "{peer} at {local}");
-        }
-    }
 
     #[test]
     fn remote_ipv6_hosts_count_by_prefix_and_neighbours_by_address() {

@@ -1,10 +1,6 @@
 //! The daemon's connection to a companion.
 
-use std::{
-    io::{self, ErrorKind},
-    path::Path,
-    time::Duration,
-};
+use std::{io, path::Path, time::Duration};
 
 use nix::{
     sys::signal::{Signal, kill},
@@ -54,20 +50,24 @@ impl Connection {
     pub async fn ask<Answer: DeserializeOwned>(&mut self, request: &impl Serialize) -> io::Result<Answer> {
         let exchange = async {
             send(&mut self.stream, request).await?;
-            receive(&mut self.stream).await
+            loop {
+                if let Some(answer) = receive(&mut self.stream).await? {
+                    return Ok(answer);
+                }
+            }
         };
-        let answer = timeout(TIMEOUT, exchange).await.map_err(io::Error::from)??;
-        answer.ok_or_else(|| io::Error::from(ErrorKind::InvalidData))
+        timeout(TIMEOUT, exchange).await.map_err(io::Error::from)?
     }
 
-    /// Ends when the process does: it writes nothing unasked.
+    /// Waits until the process [rings](crate::ring); false if it has exited instead. Cancel safe.
+    pub async fn rings(&mut self) -> bool {
+        let read = self.stream.read(&mut [0; 64]).await;
+        read.is_ok_and(|length| length > 0)
+    }
+
+    /// Waits until the process exits. Cancel safe.
     pub async fn ended(&mut self) {
-        while self
-            .stream
-            .read(&mut [0; 64])
-            .await
-            .is_ok_and(|length| length > 0)
-        {}
+        while self.rings().await {}
     }
 
     /// Has it answer what it was asked, and end.

@@ -12,7 +12,7 @@ mod protocol;
 
 pub use connection::Connection;
 pub use launcher::Launcher;
-pub use protocol::{receive, send};
+pub use protocol::{receive, ring, send};
 
 use nix::sys::socket::{Backlog, listen};
 use std::io;

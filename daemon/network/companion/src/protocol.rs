@@ -4,6 +4,7 @@
 //!   daemon                                   companion
 //!     length, request (JSON)     ──────────→   applies it
 //!                                ←──────────   length, answer (JSON)
+//!                                ←──────────   length 0, at any time: "ask me, I have news"
 //!     length 0                   ──────────→   finishes its work, and closes the connection
 //! ```
 //! Only processes of the same executable exchange requests. The last line must never change: a new release replaces an older one with it.
@@ -12,7 +13,7 @@ use std::io::{self, ErrorKind};
 
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     net::UnixStream,
 };
 
@@ -41,11 +42,19 @@ pub async fn send_shutdown(stream: &mut UnixStream) -> io::Result<()> {
     stream.write_u32(0).await
 }
 
-/// The next message; none if the process is to end.
+/// Tells the daemon that the next answer will have news.
+///
+/// # Errors
+/// If the daemon is gone.
+pub async fn ring(daemon: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
+    daemon.write_u32(0).await
+}
+
+/// The next message; none if it is empty.
 ///
 /// # Errors
 /// If the other end is gone, or what it says is nonsense.
-pub async fn receive<T: DeserializeOwned>(stream: &mut UnixStream) -> io::Result<Option<T>> {
+pub async fn receive<T: DeserializeOwned>(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<T>> {
     let length = stream.read_u32().await?;
     if length == 0 {
         return Ok(None);

@@ -1,4 +1,4 @@
-//! A rate limit for incoming mDNS packets, in the board's packet filter.
+//! Limits incoming mDNS packets in the board's packet filter: to a rate, and to senders on the LAN.
 //!
 //! mdns-sd reads its socket until that is empty, and caches all records. Under a flood at line rate it would fill the memory before `discovery`
 //! could flush it.
@@ -12,6 +12,9 @@ const TABLE: TableId = TableId {
     family: Family::Inet,
     name: "bramble_mdns",
 };
+/// Other senders must prove that no router is between: by multicast, or by the greatest TTL.
+const PRIVATE: &str = "10.0.0.0/8, 100.64.0.0/10, 127.0.0.0/8, 169.254.0.0/16, 172.16.0.0/12, 192.168.0.0/16";
+const PRIVATE_IPV6: &str = "::1, fc00::/7, fe80::/10";
 /// For one sender. A board announces itself in less than a kilobyte.
 const SOURCE_RATE: &str = "64 kbytes/second";
 /// For all senders together.
@@ -52,6 +55,8 @@ fn script() -> String {
             set senders6 {{ type ipv6_addr; {options} }}
             chain entering {{
                 type filter hook input priority filter;
+                udp dport 5353 ip daddr != 224.0.0.251 ip ttl != 255 ip saddr != {{ {PRIVATE} }} drop
+                udp dport 5353 ip6 daddr != ff02::fb ip6 hoplimit != 255 ip6 saddr != {{ {PRIVATE_IPV6} }} drop
                 udp dport 5353 update @senders {{ ip saddr limit rate over {SOURCE_RATE} }} drop
                 udp dport 5353 update @senders6 {{ ip6 saddr limit rate over {SOURCE_RATE} }} drop
                 udp dport 5353 limit rate over {TOTAL_RATE} drop

@@ -81,10 +81,10 @@ async fn supervise(mut proxy: Supervisor, network: Network, mut requests: mpsc::
         }
         let retry = async {
             match applied {
-                Ok(()) => {
-                    proxy.exited().await;
-                    tracing::warn!("the routes' proxy exited, restarting it");
+                Ok(()) if proxy.exits_or_rings().await => {
+                    tracing::warn!("the routes' proxy exited, restarting it")
                 }
+                Ok(()) => return,
                 Err(error) => tracing::warn!(error, "applying the routes failed, retrying"),
             }
             if last_retry.elapsed() >= STABLE {

@@ -1,6 +1,7 @@
 //! Bodies of requests and responses. Both are streamed, and never buffered.
 
-use bytes::Bytes;
+use crate::progress::{Exchange, Progress};
+use bytes::{Buf, Bytes};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use parking_lot::Mutex;
 use std::error::Error;
@@ -9,33 +10,41 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::Sleep;
+use tokio::sync::Notify;
+use tokio::time::{Sleep, timeout};
 
 /// The longest pause in a request's body.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// The wait for `100 Continue`, which a server may never send.
+const CONTINUE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A client's request body, which can be offered to several backends until one of them begins to read it.
-pub struct Offer(Option<Arc<Mutex<Option<Incoming>>>>);
+pub struct Offer {
+    body: Option<Arc<Mutex<Option<Incoming>>>>,
+    progress: Arc<Progress>,
+}
 
 impl Offer {
-    pub fn new(body: Incoming) -> Self {
-        Self((!body.is_end_stream()).then(|| Arc::new(Mutex::new(Some(body)))))
+    pub fn new(body: Incoming, progress: Arc<Progress>) -> Self {
+        let body = (!body.is_end_stream()).then(|| Arc::new(Mutex::new(Some(body))));
+        Self { body, progress }
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.is_none()
+        self.body.is_none()
     }
 
     /// True if nothing of the body has been read.
     pub fn is_intact(&self) -> bool {
-        self.0.as_ref().is_none_or(|body| body.lock().is_some())
+        self.body.as_ref().is_none_or(|body| body.lock().is_some())
     }
 
     /// The body for one attempt.
     pub fn upload(&self) -> Upload {
         Upload {
-            offered: self.0.clone(),
+            offered: self.body.clone(),
+            progress: self.progress.clone(),
+            invitation: None,
             body: None,
             stall: None,
         }
@@ -45,8 +54,20 @@ impl Offer {
 /// The body of a request to a backend. Its length is in the request's headers.
 pub struct Upload {
     offered: Option<Arc<Mutex<Option<Incoming>>>>,
+    progress: Arc<Progress>,
+    invitation: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
     body: Option<Incoming>,
     stall: Option<Pin<Box<Sleep>>>,
+}
+
+/// Holds a request's body back until the task asks for it. Reading the body is what invites the client to send it.
+pub fn wait_for_continue(request: &mut http::Request<Upload>) {
+    let invited = Arc::new(Notify::new());
+    let invite = invited.clone();
+    hyper::ext::on_informational(request, move |_| invite.notify_one());
+    request.body_mut().invitation = Some(Box::pin(async move {
+        let _ = timeout(CONTINUE_TIMEOUT, invited.notified()).await;
+    }));
 }
 
 impl Body for Upload {
@@ -57,6 +78,10 @@ impl Body for Upload {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
+        if let Some(invitation) = &mut self.invitation {
+            ready!(invitation.as_mut().poll(cx));
+            self.invitation = None;
+        }
         if let Some(offered) = self.offered.take() {
             self.body = offered.lock().take();
         }
@@ -65,6 +90,7 @@ impl Body for Upload {
         };
         if let Poll::Ready(frame) = Pin::new(body).poll_frame(cx) {
             self.stall = None;
+            self.progress.step();
             return Poll::Ready(frame.map(|frame| frame.map_err(Into::into)));
         }
         let stall = self
@@ -81,26 +107,47 @@ impl Body for Upload {
 
 /// The body of a response to a client.
 pub enum Reply {
-    /// A backend's. The request counts against its route's limit until the body has been sent.
-    Relayed {
-        body: Incoming,
-        _permit: OwnedSemaphorePermit,
-    },
+    /// A backend's.
+    Relayed { body: Incoming, exchange: Arc<Exchange> },
     /// The proxy's own.
     Text(Option<Bytes>),
 }
 
+/// A part of a response. HTTP/2 keeps the last part after the body is dropped, and its request must count until then.
+pub struct Chunk(Bytes, Option<Arc<Exchange>>);
+
+impl Buf for Chunk {
+    fn remaining(&self) -> usize {
+        self.0.remaining()
+    }
+
+    fn chunk(&self) -> &[u8] {
+        self.0.chunk()
+    }
+
+    fn advance(&mut self, count: usize) {
+        self.0.advance(count);
+        if let Some(exchange) = &self.1 {
+            exchange.progress.step();
+        }
+    }
+}
+
 impl Body for Reply {
-    type Data = Bytes;
+    type Data = Chunk;
     type Error = hyper::Error;
 
     fn poll_frame(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
+    ) -> Poll<Option<Result<Frame<Chunk>, Self::Error>>> {
         match self.get_mut() {
-            Self::Relayed { body, .. } => Pin::new(body).poll_frame(cx),
-            Self::Text(text) => Poll::Ready(text.take().map(|text| Ok(Frame::data(text)))),
+            Self::Relayed { body, exchange } => {
+                let frame = Pin::new(body).poll_frame(cx);
+                exchange.set_awaits_client(frame.is_ready());
+                frame.map_ok(|frame| frame.map_data(|bytes| Chunk(bytes, Some(exchange.clone()))))
+            }
+            Self::Text(text) => Poll::Ready(text.take().map(|text| Ok(Frame::data(Chunk(text, None))))),
         }
     }
 

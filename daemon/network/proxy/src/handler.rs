@@ -1,33 +1,42 @@
 //! Answers one request: with an ACME challenge, a redirect, an error, or the response of a route's task.
 
-use crate::backends::{Backends, Failure, MAX_REQUESTS};
+use crate::backends::{Backends, Failure};
 use crate::body::{Offer, Reply};
+use crate::connector::Stream;
 use crate::headers;
+use crate::progress::{Exchange, Progress};
 use crate::site::Site;
 use admission::Ticket;
 use http::header::{self, HeaderValue};
 use http::request::Parts;
 use http::uri::{Authority, PathAndQuery};
 use http::{Method, Request, Response, StatusCode, Version};
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::io::AsyncWriteExt as _;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 const CHALLENGES: &str = "/.well-known/acme-challenge/";
 
 /// A client's connection. It stays admitted, and delays the proxy's exit, until this is dropped.
-#[derive(Clone)]
 pub struct Client {
     pub address: HeaderValue,
     pub is_on_lan: bool,
     pub is_tls: bool,
     pub ticket: Ticket,
+    pub progress: Arc<Progress>,
+    /// True if its last request of HTTP/1.1 has a body.
+    pub may_be_uploading: AtomicBool,
     pub _open: TaskTrackerToken,
 }
 
-pub async fn answer(site: &Site, client: &Client, request: Request<Incoming>) -> Response<Reply> {
+pub async fn answer(site: &Site, client: &Arc<Client>, request: Request<Incoming>) -> Response<Reply> {
     let (head, body) = request.into_parts();
+    let is_upload = head.version != Version::HTTP_2 && !body.is_end_stream();
+    client.may_be_uploading.store(is_upload, Ordering::Relaxed);
     let Some(authority) = headers::authority(&head) else {
         return text(StatusCode::BAD_REQUEST, "The request must name one host.\n");
     };
@@ -60,41 +69,51 @@ pub async fn answer(site: &Site, client: &Client, request: Request<Incoming>) ->
 
 async fn relay(
     backends: &Backends,
-    client: &Client,
+    client: &Arc<Client>,
     authority: &Authority,
     mut head: Parts,
     body: Incoming,
 ) -> Result<Response<Reply>, Failure> {
-    let is_websocket = headers::for_backend(&mut head.headers, authority, &client.address, client.is_tls);
-    let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| is_websocket);
-    let (mut response, permit) = backends.send(&head, Offer::new(body)).await?;
+    let seat = backends.admit(&client.ticket, client.is_on_lan)?;
+    let asks_upgrade = headers::for_backend(&mut head.headers, authority, &client.address, client.is_tls);
+    let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| asks_upgrade);
+    let mut response = backends
+        .send(&head, Offer::new(body, client.progress.clone()))
+        .await?;
+    let protocol = headers::upgrade(response.headers());
     headers::remove_hop_by_hop(response.headers_mut());
     // A backend with HTTP/1.0 must not end the client's keep-alive.
     *response.version_mut() = Version::HTTP_11;
     if response.status() != StatusCode::SWITCHING_PROTOCOLS {
-        return Ok(response.map(|body| Reply::Relayed {
-            body,
-            _permit: permit,
-        }));
+        let exchange = Exchange::new(client.progress.clone(), seat);
+        return Ok(response.map(|body| Reply::Relayed { body, exchange }));
     }
-    let ends = (upgrade.ok_or(Failure::Broken)?, hyper::upgrade::on(&mut response));
-    let client = client.clone();
+    let (upgrade, protocol) = upgrade.zip(protocol).ok_or(Failure::Broken)?;
+    let (client, backend) = (client.clone(), hyper::upgrade::on(&mut response));
     tokio::spawn(async move {
         tokio::select! {
-            () = tunnel(ends.0, ends.1) => {}
-            () = client.ticket.ended() => {}
+            _ = tunnel(upgrade, backend) => {}
+            () = seat.ended() => {}
         }
-        drop((client, permit));
+        drop(client);
     });
-    headers::set_websocket(response.headers_mut());
+    headers::set_upgrade(response.headers_mut(), protocol);
     Ok(response.map(|_| Reply::Text(None)))
 }
 
-async fn tunnel(client: OnUpgrade, backend: OnUpgrade) {
-    if let Ok((client, backend)) = tokio::try_join!(client, backend) {
-        // Either end notices a failure by the closed connection.
-        let _ = tokio::io::copy_bidirectional(&mut TokioIo::new(client), &mut TokioIo::new(backend)).await;
-    }
+/// Copies bytes both ways. Either end notices a failure by the closed connection.
+async fn tunnel(client: OnUpgrade, backend: OnUpgrade) -> Option<()> {
+    let (client, backend) = tokio::try_join!(client, backend).ok()?;
+    // The socket itself, which reports failed writes.
+    let backend = backend.downcast::<Stream>().ok()?;
+    let (mut client, mut socket) = (TokioIo::new(client), backend.io.0.into_inner());
+    client.write_all(&backend.read_buf).await.ok()?;
+    client.flush().await.ok()?;
+    drop(backend.read_buf);
+    tokio::io::copy_bidirectional(&mut client, &mut socket)
+        .await
+        .ok()
+        .map(drop)
 }
 
 /// Keeps passwords and cookies from crossing the internet in the clear.
@@ -115,9 +134,9 @@ fn explain(failure: &Failure, name: &str) -> Response<Reply> {
                 "The service of {name} has no healthy task. It may be starting: try again in a moment.\n"
             ),
         ),
-        Failure::Overloaded => text(
+        Failure::Overloaded(refusal) => text(
             StatusCode::SERVICE_UNAVAILABLE,
-            format!("The service of {name} is busy with {MAX_REQUESTS} requests. Try again later.\n"),
+            format!("The service of {name} is busy: {refusal}.\n"),
         ),
         Failure::Unreachable(port) => text(
             StatusCode::BAD_GATEWAY,

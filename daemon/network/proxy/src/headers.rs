@@ -20,24 +20,22 @@ pub fn authority(head: &Parts) -> Option<Authority> {
     (!named.as_str().contains('@')).then_some(named)
 }
 
-/// Makes a client's headers those for the backend. `client` is the client's address. Returns true if it asks for a WebSocket.
+/// Makes a client's headers those for the backend. `client` is the client's address. Returns true if it asks for an upgrade that may pass.
 pub fn for_backend(
     headers: &mut HeaderMap,
     authority: &Authority,
     client: &HeaderValue,
     is_tls: bool,
 ) -> bool {
-    // Other upgrades, such as h2c, would let the client send requests with headers of its own choice.
-    let upgrade = headers.get(header::UPGRADE);
-    let is_websocket = upgrade.is_some_and(|protocol| protocol.as_bytes().eq_ignore_ascii_case(b"websocket"));
+    let protocol = upgrade(headers);
     let is_chunked = headers.contains_key(header::TRANSFER_ENCODING);
     remove_hop_by_hop(headers);
-    remove_where(headers, |name| name == "expect" || is_reserved(name));
+    remove_where(headers, is_reserved);
     if is_chunked {
         headers.insert(header::TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
     }
-    if is_websocket {
-        set_websocket(headers);
+    if let Some(protocol) = &protocol {
+        set_upgrade(headers, protocol.clone());
     }
     join_cookies(headers);
     if let Ok(host) = HeaderValue::from_str(authority.as_str()) {
@@ -48,13 +46,30 @@ pub fn for_backend(
     headers.insert(X_FORWARDED_PROTO, HeaderValue::from_static(scheme));
     headers.insert(X_FORWARDED_FOR, client.clone());
     headers.insert(X_REAL_IP, client.clone());
-    is_websocket
+    protocol.is_some()
 }
 
-/// Marks a request or response as an upgrade to a WebSocket.
-pub fn set_websocket(headers: &mut HeaderMap) {
+/// The protocols that a request or response upgrades to; `None` if one of them carries further requests, such as h2c. A client could give
+/// those requests any headers.
+pub fn upgrade(headers: &HeaderMap) -> Option<HeaderValue> {
+    let protocols = headers.get(header::UPGRADE)?;
+    let carries_requests = |protocol: &str| {
+        let name = protocol
+            .split('/')
+            .next()
+            .unwrap_or_default()
+            .trim()
+            .to_ascii_lowercase();
+        name.starts_with("h2") || matches!(name.as_str(), "http" | "tls")
+    };
+    let mut all = protocols.to_str().ok()?.split([',', ' ', '\t', ';']);
+    (!all.any(carries_requests)).then(|| protocols.clone())
+}
+
+/// Marks a request or response as an upgrade.
+pub fn set_upgrade(headers: &mut HeaderMap, protocol: HeaderValue) {
     headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
-    headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
+    headers.insert(header::UPGRADE, protocol);
 }
 
 /// Removes the headers that concern one connection only (RFC 9110, section 7.6.1).
@@ -124,6 +139,21 @@ mod tests {
         assert_eq!(named("/", &[]), None);
         assert_eq!(named("/", &[("host", "a.local"), ("host", "b.local")]), None);
         assert_eq!(named("/", &[("host", "b.local@a.local")]), None);
+    }
+
+    #[test]
+    fn an_upgrade_passes_unless_it_carries_requests() {
+        let passes = |protocols| upgrade(&head("/", &[("upgrade", protocols)]).headers).is_some();
+        assert!(
+            ["websocket", "DERP", "tailscale-control-protocol", "SPDY/3.1"]
+                .into_iter()
+                .all(passes)
+        );
+        assert!(
+            !["h2c", "websocket, H2C", "h2c-14", "HTTP/2.0", "TLS/1.2"]
+                .into_iter()
+                .any(passes)
+        );
     }
 
     #[test]

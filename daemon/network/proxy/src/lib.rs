@@ -5,17 +5,21 @@
 //!                                              ↑
 //!   daemon: network map ── table ── supervisor ┴ process
 //! ```
-//! The proxy is a [`companion`] with one thread. It runs only while the cluster has routes, and keeps serving while the daemon is down. A proxy
+//! The proxy is a [`companion`] with one thread, and without privileges or files. It runs only while the cluster has routes, and keeps serving while the daemon is down. A proxy
 //! that is replaced or no longer needed finishes its requests first. This crate must not know the store, or how certificates are issued.
 
 mod backends;
 mod body;
 mod certificates;
+mod confine;
+mod connector;
 mod handler;
 mod headers;
-mod lan;
+mod linger;
 mod listener;
+mod log;
 mod process;
+mod progress;
 mod site;
 mod supervisor;
 mod table;

@@ -1,13 +1,13 @@
 //! The proxy's two ports: admission, TLS, HTTP/1.1 and HTTP/2, and the drain before the process exits.
 
-use crate::backends::BUFFER;
+use crate::backends::{BUFFER, shared};
 use crate::certificates::provider;
 use crate::handler::{self, Client};
-use crate::lan::Lan;
+use crate::linger::Lingering;
 use crate::process::RETRY_DELAY;
 use crate::site::Site;
 use crate::table::Update;
-use admission::{Limits, Overflow, Pool, Source};
+use admission::{Limits, Pool, Source, is_on_lan};
 use http::HeaderValue;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
@@ -22,6 +22,7 @@ use std::convert::Infallible;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use std::{fmt, io};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -32,25 +33,20 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 /// Clients on the LAN have a pool of their own, so that the internet can't lock them out.
-const LAN: Limits = limits(1024, 256);
-const INTERNET: Limits = limits(512, 64);
+const LAN: Limits = shared(1024, 256);
+const INTERNET: Limits = shared(512, 64);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// For a request's head, and between two requests of HTTP/1.1.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// The silence after which a client is probed.
 const KEEPALIVE: Duration = Duration::from_secs(60);
 const MAX_STREAMS: u32 = 100;
+/// Requests that are cancelled before the proxy has seen them. After a stall, a gallery's requests for some screens arrive with their cancellations.
+const MAX_CANCELLED: usize = 400;
 /// Handshakes that were redirected here before the packet filter changed complete within this time.
 const LAST_ARRIVALS: Duration = Duration::from_secs(1);
 /// For uploads and WebSockets of a proxy that was replaced.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(600);
-
-const fn limits(total: usize, per_source: usize) -> Limits {
-    Limits {
-        overflow: Overflow::RefuseSource,
-        ..Limits::trusted(total, per_source)
-    }
-}
 
 /// The proxy's ports, which are served from the moment that they are open.
 pub struct Listeners {
@@ -60,11 +56,15 @@ pub struct Listeners {
 
 struct Shared {
     site: Mutex<Arc<Site>>,
-    subnets: Mutex<Lan>,
     lan: Pool,
     internet: Pool,
     connections: TaskTracker,
     draining: CancellationToken,
+}
+
+struct Tls {
+    lan: TlsAcceptor,
+    internet: TlsAcceptor,
 }
 
 impl Listeners {
@@ -72,18 +72,25 @@ impl Listeners {
     pub fn open() -> io::Result<Self> {
         let shared = Arc::new(Shared {
             site: Mutex::default(),
-            subnets: Mutex::default(),
             lan: Pool::new("connections from the LAN", LAN),
             internet: Pool::new("connections from the internet", INTERNET),
             connections: TaskTracker::new(),
             draining: CancellationToken::new(),
         });
-        let mut tls = ServerConfig::builder_with_provider(provider())
-            .with_safe_default_protocol_versions()
-            .map_err(io::Error::other)?
-            .with_no_client_auth()
-            .with_cert_resolver(shared.clone());
-        tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        let acceptor = |is_on_lan| -> io::Result<TlsAcceptor> {
+            let shared = shared.clone();
+            let mut tls = ServerConfig::builder_with_provider(provider())
+                .with_safe_default_protocol_versions()
+                .map_err(io::Error::other)?
+                .with_no_client_auth()
+                .with_cert_resolver(Arc::new(Resolver { shared, is_on_lan }));
+            tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+            Ok(Arc::new(tls).into())
+        };
+        let tls = Tls {
+            lan: acceptor(true)?,
+            internet: acceptor(false)?,
+        };
         let start = |tls| -> io::Result<u16> {
             let listener =
                 listen(Ipv6Addr::UNSPECIFIED.into()).or_else(|_| listen(Ipv4Addr::UNSPECIFIED.into()))?;
@@ -93,7 +100,7 @@ impl Listeners {
         };
         let ports = ProxyPorts {
             http: start(None)?,
-            https: start(Some(Arc::new(tls).into()))?,
+            https: start(Some(tls))?,
         };
         Ok(Self { ports, shared })
     }
@@ -131,7 +138,7 @@ impl Shared {
         self.site.lock().clone()
     }
 
-    async fn accept(self: Arc<Self>, listener: TcpListener, tls: Option<TlsAcceptor>) {
+    async fn accept(self: Arc<Self>, listener: TcpListener, tls: Option<Tls>) {
         while let Some(accepted) = self.draining.run_until_cancelled(listener.accept()).await {
             let Ok((stream, peer)) = accepted else {
                 sleep(RETRY_DELAY).await;
@@ -140,15 +147,18 @@ impl Shared {
             let Some(client) = self.admit(&stream, peer, tls.is_some()) else {
                 continue;
             };
-            let (ticket, serving) = (
-                client.ticket.clone(),
-                self.clone().serve(stream, client, tls.clone()),
-            );
+            let client = Arc::new(client);
+            let tls = tls
+                .as_ref()
+                .map(|tls| if client.is_on_lan { &tls.lan } else { &tls.internet });
+            let serving = self.clone().serve(stream, client.clone(), tls.cloned());
             tokio::spawn(async move {
                 tokio::select! {
                     biased;
                     _ = serving => {}
-                    () = ticket.ended() => {}
+                    () = client.ticket.ended() => {}
+                    // A television on the LAN may pause a film for hours.
+                    () = client.progress.stalled(), if !client.is_on_lan => {}
                 }
             });
         }
@@ -156,7 +166,7 @@ impl Shared {
 
     fn admit(&self, stream: &TcpStream, peer: SocketAddr, is_tls: bool) -> Option<Client> {
         let address = peer.ip().to_canonical();
-        let is_on_lan = self.subnets.lock().contains(address);
+        let is_on_lan = is_on_lan(address);
         let pool = match is_on_lan {
             true => &self.lan,
             false if self.site().is_public() => &self.internet,
@@ -173,6 +183,8 @@ impl Shared {
             is_on_lan,
             is_tls,
             ticket,
+            progress: Arc::default(),
+            may_be_uploading: AtomicBool::new(false),
             _open: self.connections.token(),
         })
     }
@@ -181,9 +193,10 @@ impl Shared {
     async fn serve(
         self: Arc<Self>,
         stream: TcpStream,
-        client: Client,
+        client: Arc<Client>,
         tls: Option<TlsAcceptor>,
     ) -> Option<()> {
+        let stream = Lingering::new(stream, client.clone());
         // Boxed, so that the binary has each protocol once.
         let (stream, is_http2): (Box<dyn Stream>, bool) = match tls {
             Some(tls) => {
@@ -194,7 +207,7 @@ impl Shared {
             }
             None => (Box::new(stream), false),
         };
-        let (shared, client) = (self.clone(), Arc::new(client));
+        let shared = self.clone();
         let service = service_fn(move |request| {
             let (site, client) = (shared.site(), client.clone());
             Box::pin(async move { Ok::<_, Infallible>(handler::answer(&site, &client, request).await) })
@@ -203,6 +216,7 @@ impl Shared {
             let connection = http2::Builder::new(TokioExecutor::new())
                 .timer(TokioTimer::new())
                 .max_concurrent_streams(MAX_STREAMS)
+                .max_pending_accept_reset_streams(MAX_CANCELLED)
                 .max_header_list_size(u32::try_from(BUFFER).ok()?)
                 .max_send_buf_size(BUFFER)
                 .serve_connection(TokioIo::new(stream), service);
@@ -240,15 +254,24 @@ impl Shared {
     }
 }
 
-impl ResolvesServerCert for Shared {
+/// Finds the certificates for the clients of one side.
+struct Resolver {
+    shared: Arc<Shared>,
+    is_on_lan: bool,
+}
+
+impl ResolvesServerCert for Resolver {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        self.site().certificates.of(hello.server_name()?).cloned()
+        let (site, name) = (self.shared.site(), hello.server_name()?);
+        // A route that is out of the client's reach must look like no route.
+        let is_shown = self.is_on_lan || site.backends(name, false).is_some();
+        site.certificates.of(name).filter(|_| is_shown).cloned()
     }
 }
 
-impl fmt::Debug for Shared {
+impl fmt::Debug for Resolver {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shared").finish_non_exhaustive()
+        f.debug_struct("Resolver").finish_non_exhaustive()
     }
 }
 

@@ -2,10 +2,13 @@
 
 use crate::listener::Listeners;
 use crate::table::{Update, Updated};
-use companion::{receive, send};
+use companion::{receive, ring, send};
 use std::io;
+use std::path::Path;
+use std::pin::pin;
 use std::time::Duration;
 use tokio::net::{UnixListener, UnixStream};
+use tokio::sync::mpsc;
 
 /// Its kind of [`companion`], and its subcommand.
 pub const KIND: &str = "proxy";
@@ -18,25 +21,30 @@ pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// If the daemon did not start this process, or no port is free.
 pub fn run() -> io::Result<()> {
     let control = companion::begin(KIND)?;
+    let socket = control.local_addr()?;
+    let folder = socket.as_pathname().and_then(Path::parent);
+    crate::confine::confine(folder.ok_or(io::ErrorKind::InvalidInput)?)?;
+    let log = crate::log::collect();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
     runtime.block_on(async {
         let listeners = Listeners::open()?;
-        follow(UnixListener::from_std(control)?, &listeners).await;
+        follow(UnixListener::from_std(control)?, &listeners, log).await;
         listeners.drain().await;
         Ok(())
     })
 }
 
 /// Applies updates until the request to shut down. Returning closes the connection, which tells the daemon not to wait for the drain.
-async fn follow(control: UnixListener, listeners: &Listeners) {
+async fn follow(control: UnixListener, listeners: &Listeners, mut log: mpsc::Receiver<String>) {
     let mut daemon: Option<UnixStream> = None;
     let mut has_table = false;
+    let mut warning = None;
     loop {
         let next = async {
             match &mut daemon {
-                Some(daemon) => receive::<Update>(daemon).await,
+                Some(daemon) => next_update(daemon, &mut log, &mut warning).await,
                 None => std::future::pending().await,
             }
         };
@@ -55,11 +63,37 @@ async fn follow(control: UnixListener, listeners: &Listeners) {
             (Ok(Some(update)), Some(daemon)) => {
                 has_table = true;
                 let (ports, problems) = (listeners.ports, listeners.update(update));
+                let later = std::iter::from_fn(|| log.try_recv().ok());
+                let warnings = warning.take().into_iter().chain(later).collect();
                 // If the daemon is gone, the next read fails.
-                let _ = send(daemon, &Updated { ports, problems }).await;
+                let _ = send(
+                    daemon,
+                    &Updated {
+                        ports,
+                        problems,
+                        warnings,
+                    },
+                )
+                .await;
             }
             (Err(_), _) if has_table => daemon = None,
             _ => return,
         }
     }
+}
+
+/// Receives the next update. Meanwhile, the first warning makes the proxy ring for an update, whose answer takes the warnings along.
+async fn next_update(
+    daemon: &mut UnixStream,
+    log: &mut mpsc::Receiver<String>,
+    first: &mut Option<String>,
+) -> io::Result<Option<Update>> {
+    let (mut reader, mut writer) = daemon.split();
+    let mut update = pin!(receive(&mut reader));
+    tokio::select! {
+        update = &mut update => return update,
+        Some(warning) = log.recv(), if first.is_none() => *first = Some(warning),
+    }
+    ring(&mut writer).await?;
+    update.await
 }

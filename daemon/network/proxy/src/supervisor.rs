@@ -15,6 +15,8 @@ pub struct Supervisor {
     applied: Option<(Table, ProxyPorts)>,
     /// False until processes of other versions have been shut down.
     is_alone: bool,
+    /// True if the process has warnings for the log.
+    has_rung: bool,
 }
 
 impl Supervisor {
@@ -29,6 +31,7 @@ impl Supervisor {
             launcher,
             applied: None,
             is_alone: false,
+            has_rung: false,
         })
     }
 
@@ -41,7 +44,8 @@ impl Supervisor {
             return Ok(None);
         }
         let applied = self.applied.take();
-        if let Some((_, ports)) = applied.as_ref().filter(|(known, _)| known == table) {
+        let has_rung = std::mem::take(&mut self.has_rung);
+        if let Some((_, ports)) = applied.as_ref().filter(|(known, _)| known == table && !has_rung) {
             let ports = *ports;
             self.applied = applied;
             return Ok(Some(ports));
@@ -52,7 +56,14 @@ impl Supervisor {
         };
         let update = table.update(applied.as_ref().map(|(known, _)| known));
         match connection.ask(&update).await {
-            Ok(Updated { ports, problems }) => {
+            Ok(Updated {
+                ports,
+                problems,
+                warnings,
+            }) => {
+                for warning in warnings {
+                    tracing::warn!(warning, "the proxy reports");
+                }
                 for problem in problems {
                     tracing::warn!(problem, "the proxy can't use a certificate");
                 }
@@ -80,12 +91,15 @@ impl Supervisor {
         }
     }
 
-    /// Waits until the process exits unexpectedly. Cancel safe.
-    pub async fn exited(&mut self) {
-        match &mut self.connection {
-            Some(connection) => connection.ended().await,
+    /// Waits until [`Self::serve`] must be called again: the process has warnings for the log, or has exited. True if it has exited. Cancel safe.
+    pub async fn exits_or_rings(&mut self) -> bool {
+        self.has_rung = match &mut self.connection {
+            Some(connection) => connection.rings().await,
             None => std::future::pending().await,
+        };
+        if !self.has_rung {
+            (self.connection, self.applied) = (None, None);
         }
-        (self.connection, self.applied) = (None, None);
+        !self.has_rung
     }
 }

@@ -37,6 +37,8 @@ pub(crate) struct Updated {
     pub ports: ProxyPorts,
     /// Why certificates of the update are not used.
     pub problems: Vec<String>,
+    /// The proxy's log since its last answer.
+    pub warnings: Vec<String>,
 }
 
 impl Table {

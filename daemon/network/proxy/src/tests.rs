@@ -1,6 +1,6 @@
 //! The proxy between real sockets: raw HTTP/1.1 on both sides, and hyper's client for HTTP/2.
 
-use crate::backends::{BUFFER, MAX_REQUESTS};
+use crate::backends::{BUFFER, LAN_REQUESTS};
 use crate::listener::Listeners;
 use crate::table::{Host, Update};
 use bytes::Bytes;
@@ -12,7 +12,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time::timeout;
 use verdict::InTime as _;
@@ -67,7 +67,7 @@ async fn write(stream: &mut TcpStream, text: &str) {
     stream.write_all(text.as_bytes()).await.unwrap();
 }
 
-async fn read_until(stream: &mut TcpStream, end: &str) -> String {
+async fn read_until(stream: &mut (impl AsyncRead + Unpin), end: &str) -> String {
     let mut text = String::new();
     while !text.ends_with(end) {
         let byte = timeout(PATIENCE, stream.read_u8()).await.in_time();
@@ -194,7 +194,7 @@ async fn a_slow_head_loses_its_connection() {
 }
 
 /// An HTTP/2 client that has verified the certificate of `a.example.org`, and a proxy that has a broken certificate too.
-async fn http2(hosts: &[(&str, &[SocketAddr])]) -> (Listeners, impl AsyncFn() -> Sender + use<>) {
+async fn http2(hosts: &[(&str, &[SocketAddr])]) -> (Listeners, Connector) {
     let names = vec!["*.example.org".to_owned()];
     let made = rcgen::generate_simple_self_signed(names.clone()).unwrap();
     let certificate = |key: String| ServedCertificate {
@@ -219,20 +219,28 @@ async fn http2(hosts: &[(&str, &[SocketAddr])]) -> (Listeners, impl AsyncFn() ->
         .with_root_certificates(roots)
         .with_no_client_auth();
     config.alpn_protocols = vec![b"h2".to_vec()];
-    let (tls, port) = (
-        tokio_rustls::TlsConnector::from(Arc::new(config)),
-        proxy.ports.https,
-    );
-    let connect = async move || {
-        let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.unwrap();
-        let stream = tls.connect("a.example.org".try_into().unwrap(), stream).await;
-        let handshake =
-            hyper::client::conn::http2::handshake(TokioExecutor::new(), TokioIo::new(stream.unwrap()));
+    let connector = Connector(Arc::new(config).into(), proxy.ports.https);
+    (proxy, connector)
+}
+
+struct Connector(tokio_rustls::TlsConnector, u16);
+
+impl Connector {
+    async fn tls(&self) -> tokio_rustls::client::TlsStream<TcpStream> {
+        let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.1)).await.unwrap();
+        self.0
+            .connect("a.example.org".try_into().unwrap(), stream)
+            .await
+            .unwrap()
+    }
+
+    async fn sender(&self) -> Sender {
+        let stream = TokioIo::new(self.tls().await);
+        let handshake = hyper::client::conn::http2::handshake(TokioExecutor::new(), stream);
         let (sender, connection) = handshake.await.unwrap();
         tokio::spawn(connection);
         sender
-    };
-    (proxy, connect)
+    }
 }
 
 type Sender = hyper::client::conn::http2::SendRequest<Full<Bytes>>;
@@ -245,7 +253,7 @@ fn request(url: &str, body: &'static str) -> http::Request<Full<Bytes>> {
 async fn http2_is_passed_on_as_http1_and_challenges_are_answered() {
     let (listener, address) = backend().await;
     let (proxy, connect) = http2(&[("a.example.org", &[address])]).await;
-    let mut sender = connect().await;
+    let mut sender = connect.sender().await;
     let response = tokio::spawn(sender.send_request(request("https://a.example.org/x", "data")));
     let (mut task, head) = next(&listener).await;
     for line in [
@@ -271,16 +279,134 @@ async fn a_hanging_service_does_not_stop_other_routes() {
     setrlimit(Resource::RLIMIT_NOFILE, most, most).unwrap();
     let ((hanging, first), (listener, second)) = (backend().await, backend().await);
     let (proxy, connect) = http2(&[("a.example.org", &[first]), ("b.local", &[second])]).await;
-    let (mut waiting, mut sender) = (Vec::new(), connect().await);
-    for count in 1..=MAX_REQUESTS {
+    let (mut waiting, mut sender) = (Vec::new(), connect.sender().await);
+    for count in 1..=LAN_REQUESTS.per_source {
         let response = sender.send_request(request("https://a.example.org/", ""));
         waiting.push((response, next(&hanging).await.0));
         if count % 64 == 0 {
-            sender = connect().await;
+            sender = connect.sender().await;
         }
     }
     assert_eq!(status(&mut get(&proxy, "a.example.org", "/").await).await, "503");
     let mut client = get(&proxy, "b.local", "/").await;
     write(&mut next(&listener).await.0, OK).await;
     assert_eq!(status(&mut client).await, "200");
+}
+
+#[tokio::test]
+async fn a_newcomer_to_a_full_route_displaces_a_client_that_hogs_it() {
+    let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
+    setrlimit(Resource::RLIMIT_NOFILE, most, most).unwrap();
+    let (listener, address) = backend().await;
+    let proxy = proxy(&[("a.local", &[address])]);
+    let get_from = async |last: u8| {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind((Ipv4Addr::new(127, 0, 0, last), 0).into()).unwrap();
+        let client = socket.connect((Ipv4Addr::LOCALHOST, proxy.ports.http).into());
+        let mut client = client.await.unwrap();
+        write(&mut client, "GET / HTTP/1.1\r\nhost: a.local\r\n\r\n").await;
+        (client, next(&listener).await.0)
+    };
+    let (mut oldest, mut its_task) = get_from(2).await;
+    let mut hogs = Vec::new();
+    for number in 1..LAN_REQUESTS.total {
+        hogs.push(get_from(10 + u8::try_from(number % 8).unwrap()).await);
+    }
+    let (mut newcomer, mut task) = get_from(3).await;
+    for (client, task) in [(&mut newcomer, &mut task), (&mut oldest, &mut its_task)] {
+        write(task, OK).await;
+        assert_eq!(status(client).await, "200");
+    }
+    let closed = timeout(PATIENCE, hogs[0].0.read(&mut [0])).await.in_time();
+    assert_eq!(closed.unwrap(), 0);
+}
+
+#[tokio::test]
+async fn an_upgrade_to_another_protocol_passes() {
+    let (listener, address) = backend().await;
+    let proxy = proxy(&[("a.local", &[address])]);
+    let upgrade = "connection: upgrade\r\nupgrade: DERP\r\n\r\n";
+    let mut client = ask(&proxy, &format!("POST / HTTP/1.1\r\nhost: a.local\r\n{upgrade}")).await;
+    let (mut task, head) = next(&listener).await;
+    assert!(head.contains("upgrade: DERP"), "{head}");
+    write(
+        &mut task,
+        &format!("HTTP/1.1 101 Switching Protocols\r\n{upgrade}hello"),
+    )
+    .await;
+    assert!(read_until(&mut client, "hello").await.contains("upgrade: DERP"));
+    client.shutdown().await.unwrap();
+    assert_eq!(timeout(PATIENCE, task.read(&mut [0])).await.in_time().unwrap(), 0);
+    write(&mut task, "late").await;
+    read_until(&mut client, "late").await;
+}
+
+const REFUSAL: &str = "HTTP/1.1 401 Unauthorized\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
+
+#[tokio::test]
+async fn the_task_decides_whether_an_announced_upload_is_sent() {
+    let (listener, address) = backend().await;
+    let proxy = proxy(&[("a.local", &[address])]);
+    let put = "PUT / HTTP/1.1\r\nhost: a.local\r\nexpect: 100-continue\r\ncontent-length: 4\r\n\r\n";
+    for (answer, expected) in [
+        (REFUSAL, "401"),
+        ("HTTP/1.1 100 Continue\r\n\r\n", "100"),
+        ("", "100"),
+    ] {
+        let mut client = ask(&proxy, put).await;
+        let (mut task, head) = next(&listener).await;
+        assert!(head.contains("expect: 100-continue"), "{head}");
+        write(&mut task, answer).await;
+        assert_eq!(status(&mut client).await, expected);
+        if expected == "100" {
+            write(&mut client, "data").await;
+            read_until(&mut task, "data").await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_refusal_reaches_a_client_that_only_reads_after_its_upload() {
+    let (listener, address) = backend().await;
+    let proxy = proxy(&[("a.local", &[address])]);
+    let film = vec![0; 20 << 20];
+    let put = format!(
+        "PUT / HTTP/1.1\r\nhost: a.local\r\ncontent-length: {}\r\n\r\n",
+        film.len()
+    );
+    for _ in 0..20 {
+        let mut client = ask(&proxy, &put).await;
+        let refuse = async { write(&mut next(&listener).await.0, REFUSAL).await };
+        let (sent, ()) = tokio::join!(client.write_all(&film), refuse);
+        sent.unwrap();
+        assert_eq!(status(&mut client).await, "401");
+    }
+}
+
+#[tokio::test]
+async fn screens_of_cancelled_requests_leave_a_download_alone() {
+    let (listener, address) = backend().await;
+    let (_proxy, connect) = http2(&[("a.example.org", &[address])]).await;
+    let mut stream = connect.tls().await;
+    let frame = |kind: u8, flags: u8, stream: u32, body: &[u8]| {
+        let length = u32::try_from(body.len()).unwrap().to_be_bytes();
+        [&length[1..], &[kind, flags], &stream.to_be_bytes(), body].concat()
+    };
+    let get = |stream| frame(1, 5, stream, b"\x82\x87\x84\x01\x0da.example.org");
+    let preface = [
+        b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec(),
+        frame(4, 0, 0, &[]),
+        get(1),
+    ];
+    stream.write_all(&preface.concat()).await.unwrap();
+    let (mut task, _) = next(&listener).await;
+    let cancelled = |number: u32| [get(2 * number + 1), frame(3, 0, 2 * number + 1, &[0, 0, 0, 8])].concat();
+    let screens: Vec<u8> = (1..=300)
+        .flat_map(cancelled)
+        .chain(frame(6, 0, 0, b"is it on"))
+        .collect();
+    stream.write_all(&screens).await.unwrap();
+    read_until(&mut stream, "is it on").await;
+    write(&mut task, "HTTP/1.1 200 OK\r\ncontent-length: 8\r\n\r\nthe film").await;
+    read_until(&mut stream, "the film").await;
 }

@@ -2,6 +2,7 @@
 
 use ipnet::IpNet;
 use nix::sys::socket::SockaddrStorage;
+use parking_lot::Mutex;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -9,24 +10,17 @@ use tokio::time::Instant;
 /// How long the board's subnets are cached, so that a flood of connections does not become a flood of netlink requests.
 const CACHED: Duration = Duration::from_secs(1);
 
-/// The board's subnets, read on demand.
-#[derive(Default)]
-pub struct Lan {
-    subnets: Vec<IpNet>,
-    read: Option<Instant>,
-}
-
-impl Lan {
-    /// True for a client with a private address, or in one of the board's subnets.
-    pub fn contains(&mut self, client: IpAddr) -> bool {
-        if is_private(client) {
-            return true;
-        }
-        if self.read.is_none_or(|read| read.elapsed() >= CACHED) {
-            (self.subnets, self.read) = (subnets(), Some(Instant::now()));
-        }
-        self.subnets.iter().any(|subnet| subnet.contains(&client))
+/// True for a client with a private address, or in one of the board's subnets.
+pub fn is_on_lan(client: IpAddr) -> bool {
+    static SUBNETS: Mutex<Option<(Instant, Vec<IpNet>)>> = Mutex::new(None);
+    let client = client.to_canonical();
+    if is_private(client) {
+        return true;
     }
+    let mut cache = SUBNETS.lock();
+    cache.take_if(|(read, _)| read.elapsed() >= CACHED);
+    let (_, subnets) = cache.get_or_insert_with(|| (Instant::now(), subnets()));
+    subnets.iter().any(|subnet| subnet.contains(&client))
 }
 
 fn is_private(address: IpAddr) -> bool {
@@ -51,4 +45,30 @@ fn subnets() -> Vec<IpNet> {
         _ => subnet,
     };
     subnets.map(widened).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_public_addresses_of_other_networks_are_outside() {
+        for client in [
+            "10.1.2.3",
+            "::ffff:192.168.1.7",
+            "100.64.0.7",
+            "fe80::7",
+            "fd00:7::7",
+        ] {
+            assert!(is_on_lan(client.parse().unwrap()), "{client}");
+        }
+        for client in [
+            "203.0.113.7",
+            "::ffff:203.0.113.7",
+            "100.128.0.7",
+            "2001:db8:0:1::7",
+        ] {
+            assert!(!is_on_lan(client.parse().unwrap()), "{client}");
+        }
+    }
 }
