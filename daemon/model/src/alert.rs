@@ -116,6 +116,53 @@ impl TargetKind {
     }
 }
 
+/// A service that takes alerts by a webhook.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChatService {
+    /// Its address is the URL of a channel's webhook.
+    Discord,
+    /// The same.
+    Slack,
+    /// Its address is a chat's ID, and its secret a bot's token.
+    Telegram,
+    /// Its address is the server's URL, and its secret an application's token.
+    Gotify,
+}
+
+impl ChatService {
+    /// The webhook for what the service shows its users.
+    ///
+    /// # Errors
+    /// What is missing.
+    pub fn target(self, address: &str, secret: Option<&str>) -> Result<AlertTarget, String> {
+        let (url, secret) = match (self, secret) {
+            (Self::Telegram, Some(token)) if !address.contains('/') => (
+                format!("https://api.telegram.org/bot{token}/sendMessage?chat_id={address}"),
+                None,
+            ),
+            (Self::Telegram, _) if !address.contains("chat_id=") => {
+                return Err(
+                    "Telegram needs a chat's ID, such as 123456789, and the bot's token as the secret"
+                        .to_owned(),
+                );
+            }
+            (Self::Gotify, None) if !address.contains("token=") => {
+                return Err("Gotify needs an application's token as the secret".to_owned());
+            }
+            (Self::Gotify, _) if !address.contains("/message") => {
+                (format!("{}/message", address.trim_end_matches('/')), secret)
+            }
+            _ => (address.to_owned(), secret),
+        };
+        Ok(AlertTarget {
+            kind: TargetKind::Webhook,
+            url: Hidden::new(url),
+            secret: secret.map(|secret| Hidden::new(secret.to_owned())),
+            ..AlertTarget::default()
+        })
+    }
+}
+
 /// Checks the name of a target or of the ping, which becomes part of a route.
 ///
 /// # Errors
@@ -317,4 +364,29 @@ pub fn one_line(text: &str, limit: usize) -> String {
         line.push('…');
     }
     line
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chat_service_is_a_webhook() {
+        let url = |service: ChatService, address, secret| {
+            let target = service.target(address, secret).ok()?;
+            Some((target.url.reveal().clone(), target.secret.is_some()))
+        };
+        let telegram = "https://api.telegram.org/bot1:t/sendMessage?chat_id=-7".to_owned();
+        assert_eq!(
+            url(ChatService::Telegram, "-7", Some("1:t")),
+            Some((telegram, false))
+        );
+        let gotify = "https://gotify.lan/message".to_owned();
+        assert_eq!(
+            url(ChatService::Gotify, "https://gotify.lan/", Some("t")),
+            Some((gotify, true))
+        );
+        assert_eq!(url(ChatService::Telegram, "-7", None), None);
+        assert_eq!(url(ChatService::Gotify, "https://gotify.lan", None), None);
+    }
 }

@@ -15,7 +15,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("appliance", &["atomicfile", "card", "client", "fsutil", "model"]),
     ("card", &["model"]),
     // network
-    ("acme", &["model", "resolver"]),
+    ("acme", &["model", "outgoing", "resolver"]),
     ("admission", &[]),
     ("companion", &[]),
     (
@@ -35,15 +35,16 @@ pub const CRATES: &[(&str, &[&str])] = &[
         "dns",
         &["atomicfile", "companion", "exec", "model", "nftables", "resolver"],
     ),
-    ("floating", &["model"]),
+    ("floating", &["model", "nftables"]),
     ("netstate", &["exec", "model", "nftables"]),
     ("nftables", &["model"]),
-    ("notifier", &["model", "resolver"]),
+    ("notifier", &["model", "outgoing", "resolver"]),
+    ("outgoing", &["resolver"]),
     ("proxy", &["admission", "companion", "model"]),
     ("resolver", &[]),
-    ("sources", &["card", "model", "resolver"]),
+    ("sources", &["card", "model", "outgoing", "resolver"]),
     // storage
-    ("backup", &["fsutil", "model", "resolver"]),
+    ("backup", &["fsutil", "model", "outgoing", "resolver"]),
     ("disks", &["atomicfile", "exec", "fsutil", "model"]),
     ("drbd", &["atomicfile", "exec", "fsutil", "model"]),
     ("history", &["atomicfile", "model"]),
@@ -51,7 +52,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     // engine
     ("containerd", &["atomicfile", "exec", "model"]),
     ("images", &["containerd", "exec", "fsutil", "model", "registry"]),
-    ("registry", &["exec", "fsutil", "model", "resolver"]),
+    ("registry", &["exec", "fsutil", "model", "outgoing", "resolver"]),
     (
         "runtime",
         &[

@@ -8,8 +8,8 @@ use client::{ApiClient, explain_older_release};
 use http::Method;
 use jiff::SignedDuration;
 use model::alert::{
-    ALERTS_ROUTE, AlertOptions, AlertPing, AlertStatus, AlertTarget, DeliveryFailure, PING, TargetKind,
-    TestResult, check_name, one_line,
+    ALERTS_ROUTE, AlertOptions, AlertPing, AlertStatus, AlertTarget, ChatService, DeliveryFailure, PING,
+    TargetKind, TestResult, check_name, one_line,
 };
 use model::{Hidden, first_names};
 use serde_json::{Value, to_value};
@@ -29,6 +29,9 @@ Examples:
   bramble alert add ntfy https://ntfy.sh/LONG-TOPIC
   bramble alert add ntfy https://ntfy.example.org/home --secret-file token.txt
   bramble alert add webhook http://192.168.1.5:8123/api/webhook/ID --name assistant
+  bramble alert add discord https://discord.com/api/webhooks/ID/TOKEN
+  bramble alert add telegram --secret-file bot-token.txt 123456789
+  bramble alert add gotify https://gotify.example.org --secret-file token.txt
   bramble alert add mail smtp://mail.example.org --to ann@example.org --user ann --secret-file -
 
 smtp:// requires STARTTLS (port 587), smtps:// begins with TLS (465), and smtp+plain:// has neither TLS nor
@@ -68,7 +71,7 @@ Examples:
         /// Time between two requests.
         #[arg(long, value_name = "TIME", default_value = "5m", value_parser = seconds)]
         every: u32,
-        /// PEM file with the authority of a private server's certificate.
+        /// PEM file with a private server's certificate, or with its authority.
         #[arg(long, value_name = "FILE")]
         root: Option<PathBuf>,
     },
@@ -89,7 +92,8 @@ Examples:
 pub struct Add {
     /// The kind of target.
     kind: Kind,
-    /// The URL of the topic, the webhook or the mail server.
+    /// The URL of the topic, the webhook or the server; for Telegram, the chat's ID.
+    #[arg(allow_negative_numbers = true)]
     url: String,
     /// Name of the target [default: its kind].
     #[arg(long, value_parser = name)]
@@ -106,7 +110,7 @@ pub struct Add {
     /// Sender of mail [default: the first recipient].
     #[arg(long, value_name = "ADDRESS")]
     from: Option<String>,
-    /// PEM file with the authority of a private server's certificate.
+    /// PEM file with a private server's certificate, or with its authority.
     #[arg(long, value_name = "FILE")]
     root: Option<PathBuf>,
     /// Send no test.
@@ -119,6 +123,10 @@ enum Kind {
     Ntfy,
     Webhook,
     Mail,
+    Discord,
+    Slack,
+    Telegram,
+    Gotify,
 }
 
 fn name(text: &str) -> Result<String, String> {
@@ -196,20 +204,39 @@ async fn change(api_client: &ApiClient, path: &str, body: Option<Value>) -> anyh
 }
 
 async fn add(api_client: &ApiClient, asked: Add) -> anyhow::Result<()> {
+    let secret = read_if_given(asked.secret_file.as_deref())?;
+    let plain = |kind| AlertTarget {
+        kind,
+        url: Hidden::new(asked.url.clone()),
+        secret: secret.clone().map(Hidden::new),
+        ..AlertTarget::default()
+    };
+    let chat = |service: ChatService| {
+        service
+            .target(&asked.url, secret.as_deref())
+            .map_err(anyhow::Error::msg)
+    };
+    let receiver = match asked.kind {
+        Kind::Ntfy => plain(TargetKind::Ntfy),
+        Kind::Webhook => plain(TargetKind::Webhook),
+        Kind::Mail => plain(TargetKind::Mail),
+        Kind::Discord => chat(ChatService::Discord)?,
+        Kind::Slack => chat(ChatService::Slack)?,
+        Kind::Telegram => chat(ChatService::Telegram)?,
+        Kind::Gotify => chat(ChatService::Gotify)?,
+    };
     let target = AlertTarget {
-        kind: match asked.kind {
-            Kind::Ntfy => TargetKind::Ntfy,
-            Kind::Webhook => TargetKind::Webhook,
-            Kind::Mail => TargetKind::Mail,
-        },
-        url: Hidden::new(asked.url),
         user: asked.user,
-        secret: read_if_given(asked.secret_file.as_deref())?.map(Hidden::new),
         from: asked.from,
         to: asked.to,
         root: read_if_given(asked.root.as_deref())?,
+        ..receiver
     };
-    let name = asked.name.unwrap_or_else(|| target.kind.as_str().to_owned());
+    let kind = asked
+        .kind
+        .to_possible_value()
+        .map(|kind| kind.get_name().to_owned());
+    let name = asked.name.or(kind).unwrap_or_default();
     let before: AlertStatus = api_client.get(ALERTS_ROUTE).await.map_err(explain)?;
     change(api_client, &format!("targets/{name}"), Some(to_value(target)?)).await?;
     match before.targets.iter().any(|old| old.name == name) {

@@ -5,17 +5,12 @@ use crate::trust::Trust;
 use exec::Error;
 use fsutil::threads::run_blocking;
 use parking_lot::Mutex;
-use reqwest::{Client, redirect};
-use resolver::Lookup;
-use rustls::ClientConfig;
-use rustls::client::danger::ServerCertVerifier;
-use rustls::crypto::CryptoProvider;
-use rustls_platform_verifier::Verifier;
+use reqwest::Client;
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
-/// For a connection, with DNS and TLS. hyper divides it among the addresses of a name, of which [`Lookup`] gives few.
+/// For a connection, with DNS and TLS. hyper divides it among the addresses of a name, of which the resolver gives few.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for the next bytes of a response.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
@@ -32,8 +27,6 @@ pub(super) enum Patience {
 /// The clients that were needed so far. All users share them, and with them their connections.
 pub(super) struct LazyClients {
     config: Arc<Config>,
-    /// The verifier of the system's authorities; none if the system has none.
-    system: OnceLock<Option<Arc<dyn ServerCertVerifier>>>,
     made: Mutex<BTreeMap<(Trust, Patience), Client>>,
 }
 
@@ -41,7 +34,6 @@ impl LazyClients {
     pub fn new(config: Arc<Config>) -> Self {
         Self {
             config,
-            system: OnceLock::new(),
             made: Mutex::default(),
         }
     }
@@ -67,42 +59,16 @@ impl LazyClients {
     }
 
     fn make(&self, trust: &Trust, patience: Patience) -> Result<Client, String> {
-        #[expect(
-            deprecated,
-            reason = "ring has no post-quantum key exchange; see rustls in Cargo.toml"
-        )]
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let system = || self.system.get_or_init(|| system_verifier(&provider)).clone();
-        let verifier = trust.verifier(&self.config, provider.signature_verification_algorithms, system);
-        let mut tls = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(|error| error.to_string())?
-            .dangerous()
-            .with_custom_certificate_verifier(verifier)
-            .with_no_client_auth();
-        tls.alpn_protocols = vec![b"http/1.1".to_vec()];
         let proxy = self.config.proxy.clone();
-        let mut client = Client::builder()
+        let client = outgoing::http(trust.certificates(&self.config));
+        let mut client = client
+            .map_err(|error| error.to_string())?
             .connect_timeout(CONNECT_TIMEOUT)
-            .dns_resolver(Lookup)
-            .proxy(reqwest::Proxy::custom(move |url| proxy.route(url).cloned()))
-            .redirect(redirect::Policy::none())
-            .tls_backend_preconfigured(tls)
-            .user_agent(concat!("bramble/", env!("CARGO_PKG_VERSION")));
+            .proxy(reqwest::Proxy::custom(move |url| proxy.route(url).cloned()));
         if patience == Patience::Usual {
             client = client.read_timeout(READ_TIMEOUT);
         }
         client.build().map_err(|error| error.to_string())
-    }
-}
-
-fn system_verifier(provider: &Arc<CryptoProvider>) -> Option<Arc<dyn ServerCertVerifier>> {
-    match Verifier::new(provider.clone()) {
-        Ok(verifier) => Some(Arc::new(verifier)),
-        Err(error) => {
-            tracing::warn!(%error, "the system has no certificate authorities: install ca-certificates");
-            None
-        }
     }
 }
 

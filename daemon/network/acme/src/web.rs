@@ -7,6 +7,7 @@ use http::header::RETRY_AFTER;
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full, Limited};
 use instant_acme::{BodyWrapper, BytesResponse, HttpClient, Problem};
+use outgoing::{Trust, cause};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,32 +24,17 @@ pub(crate) struct Web(reqwest::Client);
 impl Web {
     /// A client that trusts `root` beside the system's authorities.
     pub async fn new(root: Option<String>) -> Result<Self, Error> {
-        // Reading the system's authorities takes a slow board seconds.
         let built = tokio::task::spawn_blocking(move || {
-            #[expect(
-                deprecated,
-                reason = "ring has no post-quantum key exchange; see rustls in Cargo.toml"
-            )]
-            let _ = rustls::crypto::ring::default_provider().install_default();
-            let roots = reqwest::Certificate::from_pem_bundle(root.unwrap_or_default().as_bytes())?;
-            reqwest::Client::builder()
-                .tls_certs_merge(roots)
-                .dns_resolver(resolver::Lookup)
+            let listed = outgoing::certificates(root.unwrap_or_default().as_bytes());
+            let client = outgoing::http(Trust::SystemAnd(listed)).map_err(Error::new)?;
+            // A proxy would see the tokens.
+            let client = client
                 .connect_timeout(CONNECT_TIMEOUT)
                 .timeout(TIMEOUT)
-                .user_agent(concat!("bramble/", env!("CARGO_PKG_VERSION")))
-                // Either would take a token to another host.
-                .no_proxy()
-                .redirect(reqwest::redirect::Policy::none())
-                .build()
+                .no_proxy();
+            client.build().map_err(Error::new)
         });
-        let built = built.await.map_err(Error::new)?;
-        built.map(Self).map_err(|error| {
-            Error::new(format!(
-                "can't load the certificate authorities: {}",
-                cause(&error)
-            ))
-        })
+        built.await.map_err(Error::new)?.map(Self)
     }
 
     /// Sends a request, and reads the whole response. Errors name only the host, as a URL may contain a token.
@@ -62,19 +48,6 @@ impl Web {
         let body = Limited::new(body, MAX_BODY).collect().await;
         let body = body.map_err(|error| failed(cause(&*error)))?;
         Ok(Response::from_parts(parts, body.to_bytes()))
-    }
-}
-
-/// The innermost error, which has the reason.
-fn cause(mut error: &dyn std::error::Error) -> String {
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    match error.to_string() {
-        text if text.contains("UnknownIssuer") => {
-            "its certificate is not signed by a trusted authority; a private server needs --root".to_owned()
-        }
-        text => text,
     }
 }
 

@@ -1,16 +1,19 @@
-//! Requests to ntfy, webhooks and the ping's server. Answers' bodies are not read: they may be endless, or repeat a secret.
+//! Requests to ntfy, webhooks and the ping's server.
 
-use crate::{cause, load_tls};
+use crate::answer::{Answer, Receiver};
+use crate::{webhook, with_trust};
 use model::Severity;
 use model::alert::{AlertMessage, AlertPing, AlertTarget, MessageStatus};
 use reqwest::header::CONTENT_TYPE;
-use reqwest::{Certificate, Client, RequestBuilder, StatusCode};
+use reqwest::{Client, RequestBuilder};
 use std::time::Duration;
-use tokio::sync::OnceCell;
 use url::Url;
 
 /// hyper divides this among a name's addresses.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+/// For the beginning of an answer's body, which may be endless.
+const BODY_TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_BODY: usize = 4096;
 
 /// Publishes to a topic of ntfy. The title is in the query, where ntfy decodes nothing but percent escapes.
 pub(crate) async fn publish(target: &AlertTarget, url: &Url, message: &AlertMessage) -> Result<(), String> {
@@ -28,20 +31,25 @@ pub(crate) async fn publish(target: &AlertTarget, url: &Url, message: &AlertMess
         .append_pair("tags", tag);
     let request = post_to(target, url).await?;
     let request = request.header(CONTENT_TYPE, "text/plain; charset=utf-8");
-    send(request.body(message.message.clone())).await
+    send(request.body(message.message.clone()), Receiver::Ntfy).await
 }
 
 /// Posts a message to a webhook.
 pub(crate) async fn post(target: &AlertTarget, url: &Url, message: &AlertMessage) -> Result<(), String> {
-    send(post_to(target, url.clone()).await?.json(message)).await
+    let (url, body) = webhook::request(url, message);
+    send(post_to(target, url).await?.json(&body), Receiver::Webhook).await
 }
 
 pub(crate) async fn get(ping: &AlertPing, url: &Url) -> Result<(), String> {
-    send(client(ping.root.clone()).await?.get(url.clone())).await
+    send(
+        client(ping.root.as_deref()).await?.get(url.clone()),
+        Receiver::Ping,
+    )
+    .await
 }
 
 async fn post_to(target: &AlertTarget, url: Url) -> Result<RequestBuilder, String> {
-    let request = client(target.root.clone()).await?.post(url);
+    let request = client(target.root.as_deref()).await?.post(url);
     Ok(match (&target.user, &target.secret) {
         (Some(user), Some(password)) => request.basic_auth(user, Some(password.reveal())),
         (None, Some(token)) => request.bearer_auth(token.reveal()),
@@ -49,42 +57,34 @@ async fn post_to(target: &AlertTarget, url: Url) -> Result<RequestBuilder, Strin
     })
 }
 
-async fn send(request: RequestBuilder) -> Result<(), String> {
+async fn send(request: RequestBuilder, receiver: Receiver) -> Result<(), String> {
     let response = request.send().await;
-    let status = response.map_err(|error| cause(&error.without_url()))?.status();
-    let advice = match status {
-        _ if status.is_success() => return Ok(()),
-        _ if status.is_redirection() => "; redirects are not followed, so give the final URL",
-        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => "; check the login or token",
-        StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => "; check the URL",
-        _ => "",
-    };
-    Err(format!("the server answered {status}{advice}"))
-}
-
-/// A client that trusts `root`, or else the system's authorities.
-async fn client(root: Option<String>) -> Result<Client, String> {
-    static PUBLIC: OnceCell<Client> = OnceCell::const_new();
-    match root {
-        None => PUBLIC.get_or_try_init(|| build(None)).await.cloned(),
-        root => build(root).await,
-    }
-}
-
-async fn build(root: Option<String>) -> Result<Client, String> {
-    load_tls(move || {
-        let mut builder = Client::builder()
-            .dns_resolver(resolver::Lookup)
-            .connect_timeout(CONNECT_TIMEOUT)
-            .pool_max_idle_per_host(0)
-            .user_agent(concat!("bramble/", env!("CARGO_PKG_VERSION")))
-            // Either would take a token to another host.
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none());
-        if let Some(root) = root {
-            builder = builder.tls_certs_only(Certificate::from_pem_bundle(root.as_bytes())?);
+    let mut response = response.map_err(|error| outgoing::cause(&error.without_url()))?;
+    let mut body = Vec::new();
+    let reading = async {
+        while body.len() < MAX_BODY
+            && let Ok(Some(chunk)) = response.chunk().await
+        {
+            body.extend(chunk.iter().take(MAX_BODY - body.len()));
         }
-        builder.build()
+    };
+    let _ = tokio::time::timeout(BODY_TIMEOUT, reading).await;
+    let kind = response.headers().get(CONTENT_TYPE);
+    let answer = Answer {
+        status: response.status(),
+        is_page: kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/html")),
+        body: &String::from_utf8_lossy(&body),
+    };
+    answer.verdict(receiver)
+}
+
+async fn client(root: Option<&str>) -> Result<Client, String> {
+    // A proxy would see the tokens.
+    with_trust(root, |trust| {
+        Ok(outgoing::http(trust)?
+            .connect_timeout(CONNECT_TIMEOUT)
+            .no_proxy()
+            .build()?)
     })
     .await
 }

@@ -3,20 +3,26 @@
 //! Errors are sentences for the owner. They name the server, and never a URL's path or a secret. This crate must not know conditions,
 //! retries or the store.
 
+mod answer;
 mod http;
 mod mail;
+mod smtp;
+mod webhook;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use model::Hidden;
 use model::alert::{AlertMessage, AlertPing, AlertTarget, TargetKind, one_line};
+use model::{Hidden, Redactor};
+use outgoing::Trust;
 use std::time::Duration;
 use url::Url;
 
 /// For a whole attempt. A client of the Engine API waits 30 seconds for a test.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// The longest error, in bytes: a mail server's reply is part of it.
+/// The longest error, in bytes: the server's answer is part of it.
 const MAX_ERROR: usize = 400;
+/// Shorter parts of a URL's path are words such as `webhooks`.
+const MIN_TOKEN: usize = 12;
 
 /// Sends a message.
 ///
@@ -29,7 +35,7 @@ pub async fn send(target: &AlertTarget, message: &AlertMessage) -> Result<(), St
         TargetKind::Webhook => http::post(target, &url, message).boxed(),
         TargetKind::Mail => mail::send(target, &url, message).boxed(),
     };
-    limited(&url, attempt).await
+    limited(&url, &secrets(&url, Some(target)), attempt).await
 }
 
 /// Gets the ping's URL.
@@ -38,47 +44,61 @@ pub async fn send(target: &AlertTarget, message: &AlertMessage) -> Result<(), St
 /// Why the server has not answered with success.
 pub async fn ping(ping: &AlertPing) -> Result<(), String> {
     let url = parse(&ping.url)?;
-    limited(&url, http::get(ping, &url).boxed()).await
+    limited(&url, &secrets(&url, None), http::get(ping, &url).boxed()).await
 }
 
 fn parse(url: &Hidden<String>) -> Result<Url, String> {
     Url::parse(url.reveal()).map_err(|error| format!("invalid URL: {error}"))
 }
 
-async fn limited(url: &Url, attempt: BoxFuture<'_, Result<(), String>>) -> Result<(), String> {
+async fn limited(
+    url: &Url,
+    secrets: &Redactor,
+    attempt: BoxFuture<'_, Result<(), String>>,
+) -> Result<(), String> {
     let outcome = tokio::time::timeout(TIMEOUT, attempt).await;
     let outcome = outcome.unwrap_or_else(|_| Err(format!("no answer within {} seconds", TIMEOUT.as_secs())));
     let host = url.host_str().unwrap_or_default();
-    outcome.map_err(|error| one_line(&format!("{host}: {error}"), MAX_ERROR))
+    outcome.map_err(|error| one_line(&format!("{host}: {}", secrets.redact(&error)), MAX_ERROR))
 }
 
-/// Runs work that loads certificate authorities, which takes a slow board seconds.
-async fn load_tls<T: Send + 'static, E: std::error::Error>(
-    load: impl FnOnce() -> Result<T, E> + Send + 'static,
+/// What a server may repeat in its answer, and no error may show.
+fn secrets(url: &Url, target: Option<&AlertTarget>) -> Redactor {
+    let mut secrets = Redactor::default();
+    let mut hide = |value: &str| secrets.add(value, "(hidden)");
+    let segments = url.path_segments().into_iter().flatten();
+    segments
+        .filter(|part| part.len() >= MIN_TOKEN)
+        .for_each(&mut hide);
+    url.query_pairs().for_each(|(_, value)| hide(&value));
+    [url.path()].into_iter().chain(url.password()).for_each(&mut hide);
+    if let Some((secret, user)) =
+        target.and_then(|target| Some((target.secret.as_ref()?.reveal(), &target.user)))
+    {
+        let user = user.as_deref().unwrap_or_default();
+        // The last two are logins of HTTP and SMTP, before base 64.
+        for value in [
+            secret,
+            &format!("{user}:{secret}"),
+            &format!("\0{user}\0{secret}"),
+        ] {
+            hide(value);
+        }
+    }
+    secrets
+}
+
+/// Runs blocking work with the trust of a target: its `root`, or else the system's authorities.
+async fn with_trust<T: Send + 'static>(
+    root: Option<&str>,
+    load: impl FnOnce(Trust) -> Result<T, Box<dyn std::error::Error>> + Send + 'static,
 ) -> Result<T, String> {
-    let loading = tokio::task::spawn_blocking(move || {
-        #[expect(
-            deprecated,
-            reason = "ring has no post-quantum key exchange; see rustls in Cargo.toml"
-        )]
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        load().map_err(|error| format!("can't load the certificate authorities: {}", cause(&error)))
+    let trust = root.map_or(Trust::SYSTEM, |pem| {
+        Trust::Only(outgoing::certificates(pem.as_bytes()))
     });
+    let loading = tokio::task::spawn_blocking(move || load(trust).map_err(|error| error.to_string()));
     loading.await.map_err(|error| error.to_string())?
 }
 
-/// The innermost error, which has the reason and no URL.
-fn cause(mut error: &dyn std::error::Error) -> String {
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    match error.to_string() {
-        text if text.contains("UnknownIssuer") || text.contains("BadSignature") => {
-            "its certificate is not signed by a trusted authority; a private server needs --root".to_owned()
-        }
-        text if text.contains("InvalidContentType") => {
-            "it does not speak TLS on this port; check the URL's scheme and port".to_owned()
-        }
-        text => text,
-    }
-}
+#[cfg(test)]
+mod tests;

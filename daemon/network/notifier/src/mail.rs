@@ -1,20 +1,14 @@
-//! Mail by SMTP: `smtp://` requires STARTTLS, `smtps://` begins with TLS, and `smtp+plain://` has neither.
+//! Composes a mail, signs in, and sends the mail.
 
-use crate::{cause, load_tls};
+use crate::smtp::{connect, explain};
 use lettre::message::header::{ContentType, HeaderName, HeaderValue};
 use lettre::message::{Mailbox, Message};
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
-use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, CertificateStore, TlsParameters};
-use lettre::transport::smtp::extension::ClientId;
-use lettre::transport::smtp::{Error, SMTP_PORT, SUBMISSION_PORT, SUBMISSIONS_PORT};
 use model::Timestamp;
 use model::alert::{AlertMessage, AlertTarget};
-use std::net::SocketAddr;
 use std::time::Duration;
 use url::Url;
 
-/// For each of the server's addresses.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// For the reply to QUIT. The server has taken the mail by then.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -24,12 +18,15 @@ pub(crate) async fn send(target: &AlertTarget, url: &Url, message: &AlertMessage
     if let (Some(user), Some(password)) = (&target.user, &target.secret) {
         let login = Credentials::new(user.clone(), password.reveal().clone());
         let accepted = connection.auth(DEFAULT_MECHANISMS, &login).await;
-        // The reply is left out, as a server may repeat what it was sent.
         accepted.map_err(|error| match error.status() {
             Some(code) => {
-                format!("the server refused the login with code {code}; check the user and the password")
+                let reply = outgoing::cause(&error);
+                format!(
+                    "the server refused the login; {}. It said: {code} {reply}",
+                    advice(&reply)
+                )
             }
-            None => format!("the login failed: {}", cause(&error)),
+            None => format!("the login failed: {}", outgoing::cause(&error)),
         })?;
     }
     let sent = connection.send(mail.envelope(), &mail.formatted()).await;
@@ -67,52 +64,11 @@ fn compose(target: &AlertTarget, message: &AlertMessage) -> Result<Message, Stri
         .map_err(|error| error.to_string())
 }
 
-async fn connect(target: &AlertTarget, url: &Url) -> Result<AsyncSmtpConnection, String> {
-    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-    let (port, tls, starttls) = match url.scheme() {
-        "smtp+plain" => (SMTP_PORT, None, None),
-        "smtps" => (SUBMISSIONS_PORT, Some(tls(host, target).await?), None),
-        _ => (SUBMISSION_PORT, None, Some(tls(host, target).await?)),
-    };
-    let mut found = match host.parse() {
-        Ok(address) => vec![address],
-        Err(_) => resolver::first_few(resolver::addresses(host).await?),
-    };
-    // They are tried in turn, and a broken route for IPv6 would use up the time.
-    found.sort_by_key(std::net::IpAddr::is_ipv6);
-    let port = url.port().unwrap_or(port);
-    let addresses: Vec<SocketAddr> = found.into_iter().map(|address| (address, port).into()).collect();
-    let hello = ClientId::default();
-    let connecting =
-        AsyncSmtpConnection::connect_tokio1(&addresses[..], Some(CONNECT_TIMEOUT), &hello, tls, None);
-    let mut connection = connecting.await.map_err(explain)?;
-    if let Some(tls) = starttls {
-        if !connection.can_starttls() {
-            return Err(
-                "the server does not offer STARTTLS; a relay without TLS needs smtp+plain://".to_owned(),
-            );
-        }
-        connection.starttls(tls, &hello).await.map_err(explain)?;
-    }
-    Ok(connection)
-}
-
-async fn tls(host: &str, target: &AlertTarget) -> Result<TlsParameters, String> {
-    let (mut builder, root) = (TlsParameters::builder(host.to_owned()), target.root.clone());
-    load_tls(move || {
-        if let Some(root) = root {
-            builder = builder
-                .certificate_store(CertificateStore::None)
-                .add_root_certificate(Certificate::from_pem(root.as_bytes())?);
-        }
-        builder.build_rustls()
-    })
-    .await
-}
-
-fn explain(error: Error) -> String {
-    match error.status() {
-        Some(code) => format!("the server answered {code} {}", cause(&error)),
-        None => cause(&error),
+/// What to do about a refused login, by the reply's extended code.
+fn advice(reply: &str) -> &'static str {
+    match reply.split(' ').next() {
+        Some("5.7.9" | "5.7.14") => "create an app password for this account, and use that",
+        Some("5.7.139") => "this provider takes no passwords for sending mail, so use another",
+        _ => "check the user and the password (Gmail needs an app password)",
     }
 }

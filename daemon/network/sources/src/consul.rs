@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use futures::StreamExt as _;
 use reqwest::header::{HeaderMap, HeaderValue};
-use reqwest::{Client, RequestBuilder, StatusCode, Url, redirect};
+use reqwest::{Client, RequestBuilder, StatusCode, Url};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -147,14 +147,11 @@ impl Agent {
             token.set_sensitive(true);
             headers.insert("x-consul-token", token);
         }
-        let http = Client::builder()
-            .tls_backend_preconfigured(tls::config(store.tls.as_ref(), Some(b"http/1.1")).await?)
-            .dns_resolver(resolver::Lookup)
+        let http = outgoing::http_with(tls::config(store.tls.as_ref(), None).await?)
             .connect_timeout(dial::TIMEOUT)
             .timeout(dial::TIMEOUT)
-            // Either would take the token to another host.
+            // A proxy would see the token.
             .no_proxy()
-            .redirect(redirect::Policy::none())
             .default_headers(headers);
         let scheme = if store.tls.is_some() { "https" } else { "http" };
         Ok(Self {

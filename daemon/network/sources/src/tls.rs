@@ -1,13 +1,11 @@
 //! TLS for the three stores: the client's configuration from the files that the URL names, and advice on TLS errors.
 
 use crate::{Error, Identity, Tls};
-use rustls::crypto::CryptoProvider;
+use outgoing::Trust;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{CertificateError, ClientConfig, RootCertStore};
-use rustls_platform_verifier::Verifier;
+use rustls::{CertificateError, ClientConfig};
 use std::path::Path;
-use std::sync::{Arc, OnceLock};
 
 /// The limit for a PEM file. Debian's bundle of all authorities has 220 kB.
 const MAX_FILE: u64 = 1 << 20;
@@ -22,21 +20,12 @@ pub(crate) async fn config(tls: Option<&Tls>, alpn: Option<&'static [u8]>) -> Re
 }
 
 fn load(tls: Option<&Tls>) -> Result<ClientConfig, Error> {
-    #[expect(
-        deprecated,
-        reason = "ring has no post-quantum key exchange; see rustls in Cargo.toml"
-    )]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = ClientConfig::builder_with_provider(provider.clone())
-        .with_safe_default_protocol_versions()
-        .map_err(Error::new)?;
-    let builder = match tls.map(|tls| &tls.ca_file) {
-        None => builder.with_root_certificates(RootCertStore::empty()),
-        Some(Some(file)) => builder.with_root_certificates(authorities(file)?),
-        Some(None) => builder
-            .dangerous()
-            .with_custom_certificate_verifier(system_verifier(provider)?),
+    let trust = match tls.map(|tls| &tls.ca_file) {
+        None => Trust::Only(Vec::new()),
+        Some(Some(file)) => Trust::Only(certificates("kv.cacertfile", file)?),
+        Some(None) => Trust::SYSTEM,
     };
+    let builder = outgoing::tls(trust).map_err(Error::new)?;
     let Some(Identity { cert_file, key_file }) = tls.and_then(|tls| tls.identity.as_ref()) else {
         return Ok(builder.with_no_client_auth());
     };
@@ -53,28 +42,6 @@ fn load(tls: Option<&Tls>) -> Result<ClientConfig, Error> {
         let why = format!("it doesn't work with {}: {error}", cert_file.display());
         unusable("kv.keyfile", key_file, why)
     })
-}
-
-/// Loaded once, as that takes a slow board seconds.
-fn system_verifier(provider: Arc<CryptoProvider>) -> Result<Arc<Verifier>, Error> {
-    static LOADED: OnceLock<Arc<Verifier>> = OnceLock::new();
-    if let Some(verifier) = LOADED.get() {
-        return Ok(verifier.clone());
-    }
-    let verifier = Verifier::new(provider).map_err(|error| {
-        Error(format!(
-            "can't load the system's certificate authorities: {error}; set kv.cacertfile"
-        ))
-    })?;
-    Ok(LOADED.get_or_init(|| Arc::new(verifier)).clone())
-}
-
-fn authorities(file: &Path) -> Result<RootCertStore, Error> {
-    let mut roots = RootCertStore::empty();
-    match roots.add_parsable_certificates(certificates("kv.cacertfile", file)?) {
-        (0, _) => Err(unusable("kv.cacertfile", file, "it has no valid certificate")),
-        _ => Ok(roots),
-    }
 }
 
 fn certificates(option: &str, file: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {

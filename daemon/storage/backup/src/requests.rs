@@ -2,9 +2,9 @@
 
 use crate::tries::{Failure, Tries};
 use bytes::Bytes;
+use outgoing::Trust;
 use reqwest::header::{AUTHORIZATION, CONTENT_LENGTH, LOCATION, RANGE};
 use reqwest::{Body, Client, Request, RequestBuilder, Response, StatusCode};
-use resolver::Lookup;
 use rustic_core::BytesList;
 use std::io::{Error, ErrorKind, Result};
 use std::path::Path;
@@ -36,19 +36,14 @@ impl Requests {
     /// # Errors
     /// If spawning a thread fails.
     pub fn new(socket: Option<&Path>) -> Result<Self> {
-        // Another part of the process may have installed it already: that is as good.
-        #[expect(
-            deprecated,
-            reason = "ring has no post-quantum key exchange; see rustls in Cargo.toml"
-        )]
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let mut client = Client::builder()
+        // No certificate counts at a socket, and reading the system's takes a slow board seconds.
+        let trust = socket.map_or(Trust::SYSTEM, |_| Trust::Only(Vec::new()));
+        let mut client = outgoing::http(trust)
+            .map_err(Error::other)?
             .connect_timeout(CONNECT_TIMEOUT)
-            .dns_resolver(Lookup)
-            .user_agent(concat!("bramble/", env!("CARGO_PKG_VERSION")));
+            .redirect(reqwest::redirect::Policy::default());
         if let Some(socket) = socket {
-            // No certificate counts there, and reading the system's takes a slow board seconds.
-            client = client.unix_socket(socket).tls_certs_only([]);
+            client = client.unix_socket(socket);
         }
         Ok(Self {
             client: client.build().map_err(Error::other)?,

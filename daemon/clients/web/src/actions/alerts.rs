@@ -7,7 +7,7 @@ use crate::refusal::{Refusal, at, mistake};
 use axum::http::Method;
 use httpd::Engine;
 use model::AccessRole;
-use model::alert::{ALERTS_ROUTE, PING, TestResult, check_name};
+use model::alert::{ALERTS_ROUTE, ChatService, PING, TestResult, check_name};
 use model::errdefs::Error;
 use serde_json::json;
 
@@ -22,6 +22,10 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         PING => format!("{ALERTS_ROUTE}/{PING}"),
         _ => format!("{ALERTS_ROUTE}/targets/{name}"),
     };
+    let chat = |service: ChatService| -> Result<_, Refusal> {
+        let target = service.target(form.required("url")?, form.optional("secret").as_deref());
+        Ok(json!(target.map_err(Error::Invalid).map_err(at("url"))?))
+    };
     let settings = match form.act() {
         "test" => return Ok(test(engine, name).await?),
         "remove" => {
@@ -29,6 +33,10 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
             return Ok(format!("{name} is removed.").into());
         }
         "ping" => json!({ "URL": form.required("url")?, "IntervalSeconds": PING_INTERVAL }),
+        "discord" => chat(ChatService::Discord)?,
+        "slack" => chat(ChatService::Slack)?,
+        "telegram" => chat(ChatService::Telegram)?,
+        "gotify" => chat(ChatService::Gotify)?,
         kind @ ("ntfy" | "webhook" | "mail") => {
             let to: Vec<&str> = form
                 .text("to")

@@ -67,7 +67,17 @@ fn forms() -> Markup {
             (url("Mail server", "smtps://mail.example.org:465"))
             (input("Recipients", "to").example("ann@example.org").required())
             (input("User", "user"))
-            (input("Password", "secret").kind("password"))
+            (input("Password", "secret").kind("password").hint("Gmail needs an app password."))
+        }))
+        (form("telegram", "Telegram", html! {
+            (url("Chat ID", "123456789").hint("Create a bot with @BotFather, and write to the bot first."))
+            (input("The bot's token", "secret").kind("password").required())
+        }))
+        (form("discord", "Discord", html! { (url("URL of a channel's webhook", "https://discord.com/api/webhooks/…")) }))
+        (form("slack", "Slack", html! { (url("URL of an incoming webhook", "https://hooks.slack.com/services/…")) }))
+        (form("gotify", "Gotify", html! {
+            (url("Server", "https://gotify.example.org"))
+            (input("An application's token", "secret").kind("password").required())
         }))
         (form("webhook", "A webhook", html! { (url("URL", "https://example.org/hook")) (token) }))
         (form(PING, "A service that notices when the whole cluster is down", html! {

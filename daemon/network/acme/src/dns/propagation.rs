@@ -37,12 +37,14 @@ pub(crate) async fn wait(record: &Txt) -> Result<(), Error> {
         let findings = join_all(asked.collect::<Vec<_>>()).await;
         let lacking = findings.iter().position(|finding| *finding == Finding::Absent);
         match lacking.and_then(|at| servers.get(at)) {
+            // A name server of the LAN may have a zone of its own for the domain, which the ACME server does not see.
             Some(server) if begun.elapsed() >= TIMEOUT => {
-                return Err(Error::new(format!(
-                    "the name server {server} still lacks the TXT record {} after three minutes: check that the provider serves \
-                     the domain",
-                    record.name
-                )));
+                tracing::warn!(
+                    server,
+                    record = record.name,
+                    "a name server still lacks the TXT record: trying the validation anyway"
+                );
+                return Ok(());
             }
             Some(_) => {}
             None if findings.contains(&Finding::Present) || begun.elapsed() >= BLIND_WAIT => return Ok(()),
