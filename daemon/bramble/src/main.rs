@@ -188,7 +188,9 @@ fn done(result: anyhow::Result<()>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("bramble: {error:#}");
+            // Errors quote programs and servers, which must not control the terminal.
+            let is_control = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\t');
+            eprintln!("bramble: {}", format!("{error:#}").replace(is_control, " "));
             ExitCode::FAILURE
         }
     }

@@ -69,6 +69,7 @@ pub async fn serve(
         let holder = certificates::holder_of(chain)?;
         let client = Client {
             role: holder.role,
+            author: Some(format!("{} ({})", holder.name, holder.role)),
             certificate: Some(holder.id),
         };
         Some(server::for_client(router.clone(), client))

@@ -2,6 +2,7 @@
 
 mod cluster_events;
 mod data_disks;
+mod hangs;
 mod held_volumes;
 mod image_checks;
 mod image_cleanup;
@@ -52,6 +53,7 @@ pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationT
     spawn("checks of tags", image_checks::follow(this()).boxed());
     spawn("checks of releases", releases::follow(this()).boxed());
     spawn("memory pressure", memory_pressure::follow(this()).boxed());
+    spawn("hangs", hangs::follow(this()).boxed());
     spawn("name servers", name_servers::follow(this()).boxed());
     spawn("image names", image_names::follow(this()).boxed());
     // These two finish a removal that is under way before they stop.

@@ -90,7 +90,7 @@ pub struct DataDisk {
 pub enum DiskState {
     /// No data disk; Bramble leaves it as it is.
     Unused,
-    /// A data disk of another cluster; Bramble leaves it as it is.
+    /// A data disk of another cluster, or one that this cluster has no record of; Bramble leaves it as it is.
     OtherCluster,
     /// Another program has mounted or opened it.
     Mounted,

@@ -100,6 +100,8 @@ pub enum Reason {
     Pulling,
     /// A task of the update failed.
     TaskFailed,
+    /// The board is in no cluster, or is a worker that its cluster does not trust.
+    NoClusterAccess,
     /// A reason of a later release.
     #[serde(other)]
     Unknown,

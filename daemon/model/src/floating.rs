@@ -82,7 +82,7 @@ pub struct FloatingStatus {
     pub setting: Option<String>,
     /// The address; with `dhcp`, absent until the first lease.
     pub address: Option<Ipv4Addr>,
-    /// With `dhcp`: the MAC address under which the DHCP server lists the lease.
+    /// The cluster's MAC address, under which a router lists the address. A holder on Wi-Fi answers with its own.
     #[serde(rename = "MAC")]
     pub mac: Option<String>,
     /// The board that answers at the address; absent if none does.

@@ -36,6 +36,8 @@ pub struct HistoryEntry {
     pub severity: Option<Severity>,
     /// What happened, without the object's name.
     pub message: String,
+    /// Who has asked for it: a certificate's holder, the web page, or a board's socket.
+    pub by: Option<String>,
     /// Of the end of a condition: when the condition began.
     pub began: Option<Timestamp>,
     /// True for an entry of the leader, which other boards copy.
@@ -104,7 +106,7 @@ impl HistoryEntry {
             *text = text.chars().take(limit).map(printable).collect();
         };
         let names = [&mut self.id, &mut self.kind, &mut self.object, &mut self.name];
-        for name in names.into_iter().chain(&mut self.board) {
+        for name in names.into_iter().chain(&mut self.board).chain(&mut self.by) {
             tidy(name, MAX_NAME);
         }
         tidy(&mut self.message, MAX_MESSAGE);
@@ -141,7 +143,10 @@ impl HistoryEntry {
                 };
                 format!("{kind} ended after {lasted}")
             }
-            _ => message.clone(),
+            _ => self
+                .by
+                .as_ref()
+                .map_or_else(|| message.clone(), |by| format!("{message}, by {by}")),
         }
     }
 }

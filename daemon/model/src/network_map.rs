@@ -39,6 +39,9 @@ pub struct NetworkMap {
     /// them to everybody.
     #[serde(default)]
     pub bound_ports: Vec<BoundPort>,
+    /// Ports in mode `host`, for the holder of the floating address.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub board_ports: Vec<BoardPort>,
     /// Networks on the LAN that the board's tasks are in, for their names: they have no subnet, peers or virtual addresses here. Apart
     /// from the others, so that a board of an earlier release does not carry them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -231,4 +234,17 @@ pub struct BoundPort {
     pub address: Ipv4Addr,
     /// The port, and where it leads.
     pub port: MeshPort,
+}
+
+/// A range of ports in mode `host`, and a board that answers there.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BoardPort {
+    /// Protocol.
+    pub protocol: PortProtocol,
+    /// The first port.
+    pub first: u16,
+    /// The last port.
+    pub last: u16,
+    /// The board's address on the LAN.
+    pub board: Ipv4Addr,
 }

@@ -145,6 +145,7 @@ fn desired(endpoints: u16, replaced: u16) -> Result<DesiredState> {
     desired.apply(&NetworkMap {
         number: 1,
         bound_ports: Vec::new(),
+        board_ports: Vec::new(),
         lans: Vec::new(),
         routing: Default::default(),
         key: None,

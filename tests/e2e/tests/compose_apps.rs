@@ -251,6 +251,14 @@ fn conflicts_and_failures_are_explained(shop: &Project<'_>) -> Result<()> {
         &shop.app("deploy other --file other.yaml").fails()?,
         "other_a does not start: task: non-zero exit (3)",
     )?;
+    shop.write(
+        "other.yaml",
+        "services: {a: {image: alpine, restart: 'no', entrypoint: [\"\\e[31mred\"]}}",
+    )?;
+    contains(
+        &shop.app("deploy other --file other.yaml").fails()?,
+        "exec: \" [31mred",
+    )?;
     shop.app("rm other --yes").ok()?;
     contains(&shop.app("versions other").fails()?, "no compose file of other")
 }

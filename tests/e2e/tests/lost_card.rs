@@ -39,7 +39,7 @@ fn page(lab: &Lab, board: &Board, head: &str, body: &str) -> Result<String> {
     Ok(answer.lines().last().unwrap_or_default().to_owned())
 }
 
-fn sign_in(lab: &Lab, board: &Board, password: &str) -> Result<String> {
+pub fn sign_in(lab: &Lab, board: &Board, password: &str) -> Result<String> {
     let form = "POST /login HTTP/1.1\r\ncontent-type: application/x-www-form-urlencoded";
     page(lab, board, form, &format!("password={}", password.trim()))
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The containers of a service's running tasks, by the process IDs of their shims.
-fn by_shim(board: &Board, service: &str) -> Result<BTreeMap<i32, Vec<String>>> {
+pub fn by_shim(board: &Board, service: &str) -> Result<BTreeMap<i32, Vec<String>>> {
     let mut shims: BTreeMap<i32, Vec<String>> = BTreeMap::new();
     for task in running(board, service)? {
         let container: &Value = &task["Status"]["ContainerStatus"];

@@ -9,13 +9,24 @@
 use crate::{Error, host_access};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
-use axum::http::{Extensions, HeaderMap, HeaderValue, Method, Uri};
+use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue, Method, Uri};
 use model::{AccessRole, Cluster, Node, Secret, ServiceSpec, WEB_PASSWORD, backup_secret};
 use std::convert::Infallible;
 use std::sync::Arc;
 
 /// The role of the client on whose behalf a follower asks; stripped from external requests.
 pub const HEADER: &str = "bramble-role";
+/// The same for the client's name in the history.
+pub const AUTHOR_HEADER: &str = "bramble-author";
+
+tokio::task_local! {
+    static AUTHOR: Option<String>;
+}
+
+/// The name of the client whose request is being handled.
+pub fn current_author() -> Option<String> {
+    AUTHOR.try_with(Clone::clone).ok().flatten()
+}
 
 /// The name of the secret with the key and the place of backups.
 pub const BACKUPS: &str = "bramble-backup";
@@ -27,6 +38,8 @@ pub struct Client {
     pub role: AccessRole,
     /// Its certificate, over TCP.
     pub certificate: Option<String>,
+    /// Its name in the history; none for the daemon itself.
+    pub author: Option<String>,
 }
 
 impl Client {
@@ -35,6 +48,7 @@ impl Client {
         Self {
             role: AccessRole::Admin,
             certificate: None,
+            author: current_author(),
         }
     }
 
@@ -44,6 +58,9 @@ impl Client {
         Self {
             role: said.and_then(AccessRole::parse).unwrap_or_default(),
             certificate: None,
+            author: headers
+                .get(AUTHOR_HEADER)
+                .map(|name| String::from_utf8_lossy(name.as_bytes()).into_owned()),
         }
     }
 
@@ -57,6 +74,9 @@ impl Client {
         extensions.get().cloned().unwrap_or_else(|| Self {
             role: extensions.get().copied().unwrap_or(AccessRole::View),
             certificate: None,
+            author: extensions
+                .get::<AccessRole>()
+                .map(|role| format!("the web page ({role})")),
         })
     }
 
@@ -114,6 +134,17 @@ impl Client {
     /// Tells the leader on whose behalf a request is made.
     pub fn mark(&self, headers: &mut HeaderMap) {
         headers.insert(HEADER, HeaderValue::from_static(self.role.as_str()));
+        let author = self
+            .author
+            .as_ref()
+            .and_then(|name| HeaderValue::from_bytes(name.as_bytes()).ok());
+        headers.remove(AUTHOR_HEADER);
+        headers.extend(author.map(|name| (HeaderName::from_static(AUTHOR_HEADER), name)));
+    }
+
+    /// Handles a request in this client's name.
+    pub(crate) fn scope<F: Future>(&self, handler: F) -> impl Future<Output = F::Output> + use<F> {
+        AUTHOR.scope(self.author.clone(), handler)
     }
 
     /// Checks that the client may ask this. The board that is asked checks before it forwards: boards of earlier releases allow more.
@@ -298,6 +329,7 @@ mod tests {
         let client = |role| Client {
             role,
             certificate: None,
+            author: None,
         };
         let create = |role| client(role).may(&Method::POST, &Uri::from_static("/services/create"));
         assert!(create(Admin).is_ok() && create(Deploy).is_ok());
@@ -338,6 +370,7 @@ mod tests {
         Client {
             role,
             certificate: None,
+            author: None,
         }
     }
 }

@@ -80,14 +80,18 @@ impl Sockets {
         let boards = serve_boards(&node, listeners, router.clone(), backend.clone(), shutdown, ended);
         tasks.spawn("server for other boards", boards);
         // Every client that can open the socket is an administrator.
-        let local = server::for_client(server::router_with(backend, Arc::new(builder)), Client::local());
+        let owner = Client {
+            author: Some(format!("the socket of {}", node.config.hostname)),
+            ..Client::local()
+        };
+        let local = server::for_client(server::router_with(backend.clone(), Arc::new(builder)), owner);
         tasks.spawn("Engine API", httpd::serve(self.api, local, shutdown.clone()));
         let tls = Arc::new(tcp::BoardTls::default());
         let certifying = tcp::certify(node.clone(), tls.clone(), shutdown.clone());
         tasks.spawn("certificates", certifying);
         let page = self
             .web
-            .serve(node, tls.clone(), router.clone(), shutdown.clone());
+            .serve(backend, tls.clone(), router.clone(), shutdown.clone());
         tasks.spawn("web page", page);
         if let Some(listener) = self.api_tls {
             let serving = tcp::serve(tls.api.subscribe(), listener, router, shutdown.clone());

@@ -3,9 +3,9 @@
 use crate::tcp::{self, BoardTls};
 use anyhow::Context as _;
 use axum::Router;
+use controllers::Backend;
 use dataplane::PagePort;
 use model::route::Reach;
-use node::Node;
 use node::settings::{Config, Listen};
 use rustls::ServerConfig;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -63,11 +63,12 @@ impl WebPage {
     /// Serves the page until `shutdown`: at the configured address, or on the default port while that is not published.
     pub async fn serve(
         self,
-        node: Arc<Node>,
+        backend: Arc<Backend>,
         tls: Arc<BoardTls>,
         engine_api: Router,
         shutdown: CancellationToken,
     ) {
+        let node = backend.node.clone();
         let settings = web::Settings {
             cluster: node.config.cluster.clone(),
             join_key: node.join_key_text.clone(),
@@ -76,6 +77,7 @@ impl WebPage {
             state_dir: node.config.state_dir.clone(),
             socket: self.socket.clone(),
             authority: tls.authority.subscribe(),
+            record: Arc::new(move |entry| backend.record(entry)),
         };
         let page = match web::router(settings, engine_api) {
             Ok(page) => page,
@@ -139,7 +141,7 @@ impl Page<'_> {
                 .or_else(|| tcp::listen("web", listen, USUAL).ok().flatten()),
             Listen::Off => None,
         };
-        // No NAT shields an IPv6 address, so only an address that the owner has configured answers everybody.
+        // No NAT shields an IPv6 address or a router's "exposed host", so only an address that the owner has configured answers everybody.
         let reach = match listen {
             Listen::At(_) => Reach::Internet,
             Listen::Usual | Listen::Off => Reach::Lan,

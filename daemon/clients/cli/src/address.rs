@@ -94,10 +94,8 @@ fn describe(status: &FloatingStatus) -> String {
     let holder = status.holder.as_ref().map_or("none", |holder| &holder.hostname);
     let lines = [
         Some(format!("Address: {address}")),
-        status
-            .mac
-            .as_ref()
-            .map(|mac| format!("Lease:   by DHCP, for the MAC address {mac}")),
+        (status.setting.as_deref() == Some("dhcp")).then(|| "Lease:   by DHCP".to_owned()),
+        status.mac.as_ref().map(|mac| format!("MAC:     {mac}")),
         Some(format!("Holder:  {holder}")),
         status
             .problem

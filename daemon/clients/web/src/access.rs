@@ -8,8 +8,8 @@ use crate::refusal::{Refusal, at};
 use crate::sessions::Sessions;
 use axum::http::{HeaderMap, header};
 use httpd::Engine;
-use model::errdefs::Error;
-use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, Timestamp};
+use model::errdefs::{Error, Reason};
+use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, HistoryEntry, Severity, Timestamp};
 use parking_lot::Mutex;
 use serde::Deserialize;
 use std::net::IpAddr;
@@ -23,7 +23,7 @@ use tokio::time::Instant;
 const MAX_AGE: Duration = Duration::from_secs(5);
 
 /// The board's settings that the page needs.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Settings {
     /// The cluster that the board is to be in.
     pub cluster: Option<String>,
@@ -39,6 +39,8 @@ pub struct Settings {
     pub socket: PathBuf,
     /// The cluster's CA certificate (PEM), while this board serves HTTPS.
     pub authority: watch::Receiver<Option<String>>,
+    /// Takes entries for the board's history.
+    pub record: Arc<dyn Fn(HistoryEntry) + Send + Sync>,
 }
 
 /// Authenticates users.
@@ -110,6 +112,11 @@ impl Access {
     /// If the password is wrong, the client is throttled, or the credentials are unavailable.
     pub async fn sign_in(&self, password: String, from: IpAddr) -> Result<String, Error> {
         let (role, credential) = self.prove(password, from).await?;
+        self.record(
+            "sign-in",
+            format!("{from} signed in on the web page with the role {role}"),
+            None,
+        );
         Ok(self.sessions.begin(&credential, role, Timestamp::now()))
     }
 
@@ -198,8 +205,15 @@ impl Access {
         let known = check.await.map_err(Error::internal)?;
         known.ok_or_else(|| {
             tracing::warn!(%from, "wrong password for the web page");
+            let message = format!("{from} gave a wrong password on the web page");
+            self.record("wrong-password", message, Some(Severity::Warning));
             wrong()
         })
+    }
+
+    fn record(&self, kind: &str, message: String, severity: Option<Severity>) {
+        let entry = HistoryEntry::event(Timestamp::now(), "board", &self.settings.hostname, kind, message);
+        (self.settings.record)(HistoryEntry { severity, ..entry });
     }
 
     /// The role of the request's session.
@@ -219,7 +233,7 @@ impl Access {
             .ok_or_else(|| Error::Unauthorized("Sign in first.".to_owned()))
     }
 
-    /// The current credentials. The cached credentials stay valid while the cluster is unreachable.
+    /// The current credentials. The cached credentials stay valid while the cluster is unreachable, and end once it has refused this board.
     async fn credentials(&self) -> Result<Arc<Credentials>, Error> {
         let mut known = self.credentials.lock().await;
         let join_key = self.settings.join_key.borrow().clone();
@@ -233,8 +247,15 @@ impl Access {
         }
         let credentials = match (self.look_up().await, &*known) {
             (Ok(credentials), _) => Arc::new(credentials),
-            (Err(Error::Unavailable(_)), Some((_, credentials))) => credentials.clone(),
-            (Err(error), _) => return Err(error),
+            (Err(error), Some((_, credentials)))
+                if error.status() == 503 && !error.is(Reason::NoClusterAccess) =>
+            {
+                credentials.clone()
+            }
+            (Err(error), _) => {
+                *known = None;
+                return Err(error);
+            }
         };
         *known = Some((Instant::now(), credentials.clone()));
         Ok(credentials)
@@ -247,12 +268,11 @@ impl Access {
             Some(cluster) => Ok(cluster),
             None => self.engine.get::<Cluster>("/swarm").await,
         };
-        let cluster = asked.map_err(|_| {
-            Error::Unavailable(
-                "This board is not in a cluster, or cannot reach its cluster: open the page of another \
-                 board, or try again in a moment."
-                    .to_owned(),
-            )
+        let cluster = asked.map_err(|error| {
+            let text = "This board is not in a cluster, is not trusted by it, or cannot reach it: open the page of another \
+                 board, or try again in a moment.";
+            let is_refused = error.is(Reason::NoClusterAccess);
+            Error::Unavailable(text.to_owned()).because(is_refused.then_some(Reason::NoClusterAccess))
         })?;
         let labels = cluster.spec.labels.unwrap_or_default();
         let first = match labels.contains_key(model::WEB_PASSWORD) {

@@ -47,6 +47,7 @@ pub(crate) fn settings() -> Settings {
         state_dir: std::env::temp_dir().join("bramble-web-tests"),
         socket: "/nonexistent".into(),
         authority: tokio::sync::watch::channel(None).1,
+        record: Arc::new(drop),
     }
 }
 

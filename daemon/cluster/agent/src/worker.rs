@@ -168,6 +168,15 @@ impl Worker {
         self.state.fault.subscribe()
     }
 
+    /// The names of the cluster's routes, as managers last told them.
+    pub fn route_names(&self) -> Vec<String> {
+        let received = self.state.networks.target().borrow().received().cloned();
+        let routes = received
+            .iter()
+            .flat_map(|network_map| &network_map.routing.routes);
+        routes.map(|route| route.name.clone()).collect()
+    }
+
     /// Takes the newest map of the cluster's networks: it is saved first, and applied in a moment.
     pub(crate) async fn receive_networks(&self, network_map: Arc<NetworkMap>) {
         self.network_map_file.write(network_map.clone()).await;

@@ -2,7 +2,8 @@
 
 use crate::ClusterView;
 use model::{
-    EntryType, Event, HistoryEntry, HistoryPage, OperationId, OperationState, Severity, TaskId, TaskState,
+    EntryType, Event, HistoryEntry, HistoryPage, OperationId, OperationState, ServiceSpec, Severity, TaskId,
+    TaskState,
 };
 use state::Key;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -12,16 +13,32 @@ const FACTS: [&str; 5] = ["image", "replicas", "updatestate", "availability", "r
 /// The number of containers that are remembered as signalled.
 const MAX_SIGNALLED: usize = 256;
 
-/// The leader's entries for the change between two snapshots, which has caused `events`.
-pub fn between(before: &ClusterView, after: &ClusterView, events: &[Event]) -> Vec<HistoryEntry> {
-    let of_events = events.iter().filter_map(|event| of_event(before, after, event));
+/// The leader's entries for the change between two snapshots, which has caused `events`. `authors` has the objects that users have changed.
+pub fn between(
+    before: &ClusterView,
+    after: &ClusterView,
+    events: &[Event],
+    authors: &[(Key, String)],
+) -> Vec<HistoryEntry> {
+    let of_events = events.iter().filter_map(|event| {
+        let by = authors
+            .iter()
+            .find(|(key, _)| key.noun() == event.kind && key.id() == event.id);
+        of_event(before, after, event, by.map(|(_, author)| author))
+    });
     let mut entries: Vec<HistoryEntry> = of_events.collect();
     let reported = state::changed(&before.reports.tasks, &after.reports.tasks);
     let mut tasks: BTreeSet<TaskId> = reported.map(|(id, ..)| id.clone()).collect();
     for key in after.view.changed_since(&before.view) {
         match key {
             Key::Task(id) => drop(tasks.insert(id)),
-            Key::Operation(id) => entries.extend(of_operation(before, after, &id)),
+            Key::Operation(ref id) => {
+                let by = authors
+                    .iter()
+                    .find(|(known, _)| *known == key)
+                    .map(|(_, author)| author.clone());
+                entries.extend(of_operation(before, after, id).map(|entry| HistoryEntry { by, ..entry }));
+            }
             _ => {}
         }
     }
@@ -29,33 +46,54 @@ pub fn between(before: &ClusterView, after: &ClusterView, events: &[Event]) -> V
     entries
 }
 
-fn of_event(before: &ClusterView, after: &ClusterView, event: &Event) -> Option<HistoryEntry> {
+fn of_event(
+    before: &ClusterView,
+    after: &ClusterView,
+    event: &Event,
+    by: Option<&String>,
+) -> Option<HistoryEntry> {
     let is_node = event.kind == "node";
     let message = match event.action.as_str() {
         "create" if is_node => "joined".to_owned(),
+        "create"
+            if is_public(
+                after
+                    .view
+                    .service(&event.id.as_str().into())
+                    .map(|service| &service.spec),
+            ) =>
+        {
+            "created, open to the internet".to_owned()
+        }
         "create" => "created".to_owned(),
         "remove" => "removed".to_owned(),
         _ => {
-            let changes: Vec<String> = FACTS.iter().filter_map(|fact| change(event, fact)).collect();
+            let mut changes: Vec<String> = FACTS.iter().filter_map(|fact| change(event, fact)).collect();
             let id = event.id.as_str().into();
             let specs = [before, after].map(|cluster| cluster.view.service(&id).map(|service| &service.spec));
+            match specs.map(is_public) {
+                [false, true] => changes.push("opened to the internet".to_owned()),
+                [true, false] => changes.push("closed to the internet".to_owned()),
+                _ => {}
+            }
             match changes.is_empty() {
                 false => format!("updated: {}", changes.join(", ")),
                 // The plan changes objects too.
-                true if specs[0] == specs[1] => return None,
+                true if specs[0] == specs[1] && by.is_none() => return None,
                 true => "updated".to_owned(),
             }
         }
     };
     let object = if is_node { "board" } else { event.kind };
     let name = event.attributes.get("name")?;
-    Some(HistoryEntry::event(
-        event.at,
-        object,
-        name,
-        &event.action,
-        message,
-    ))
+    Some(HistoryEntry {
+        by: by.cloned(),
+        ..HistoryEntry::event(event.at, object, name, &event.action, message)
+    })
+}
+
+fn is_public(spec: Option<&ServiceSpec>) -> bool {
+    spec.is_some_and(|spec| !spec::LabelOptions::checked(&spec.labels).reach.is_lan())
 }
 
 /// `replicas 2 → 3`
@@ -221,7 +259,12 @@ mod tests {
     }
 
     fn changes(before: &ClusterView, after: &ClusterView) -> Vec<String> {
-        texts(&between(before, after, &crate::events::between(before, after)))
+        texts(&between(
+            before,
+            after,
+            &crate::events::between(before, after),
+            &[],
+        ))
     }
 
     /// A cluster with a service that was written at `index`, and its task.

@@ -10,6 +10,7 @@
 
 pub mod adoption;
 mod api_proxy;
+mod authors;
 mod callers;
 mod certificates;
 mod cluster_view;

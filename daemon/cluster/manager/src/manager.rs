@@ -1,5 +1,6 @@
 //! A manager of this board: made when its store opens, ended before it closes.
 
+use crate::authors::Authors;
 use crate::dispatcher::feed::Feed;
 use crate::dispatcher::log_broker::LogBroker;
 use crate::dispatcher::network_state::NetworkStates;
@@ -39,6 +40,7 @@ impl Manager {
             feed: Feed::default(),
             logs: LogBroker::default(),
             network_states: NetworkStates::default(),
+            authors: Authors::default(),
             claims: tokio::sync::Mutex::default(),
             planned: watch::channel(0).0,
             sizes: tokio::sync::Mutex::default(),
@@ -102,6 +104,7 @@ pub(crate) struct ManagerContext {
     pub(crate) feed: Feed,
     pub(crate) logs: LogBroker,
     pub(crate) network_states: NetworkStates,
+    pub(crate) authors: Authors,
     /// Held from read to commit while subnets, VNIs, addresses or ports are allocated, so that the second of two concurrent requests
     /// for the same value is refused.
     pub(crate) claims: tokio::sync::Mutex<()>,

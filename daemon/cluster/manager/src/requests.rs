@@ -52,6 +52,19 @@ impl Manager {
     /// # Errors
     /// The reason why `controlapi` refuses the request, or [`Error::Unavailable`] unless this manager leads a quorum.
     pub async fn submit(&self, request: Request) -> Result<(), Error> {
+        self.submit_by(request, None).await
+    }
+
+    /// The authors of the changes that `view` has, and that were not asked for before.
+    pub fn take_authors(&self, view: &View) -> Vec<(Key, String)> {
+        self.inner.authors.take(view)
+    }
+
+    /// The same as [`Self::submit`], in the name of `author`.
+    ///
+    /// # Errors
+    /// Those of [`Self::submit`].
+    pub async fn submit_by(&self, request: Request, author: Option<String>) -> Result<(), Error> {
         if let Request::RemoveVolume(id) = &request {
             // `docker compose down --volumes` removes a volume before the managers learn that its containers have stopped.
             let reports = self.inner.reported.reports();
@@ -62,7 +75,19 @@ impl Manager {
             CommitMode::Plain => None,
             CommitMode::Claimed | CommitMode::MayStayUnstored => Some(self.inner.claims.lock().await),
         };
-        while !self.change(|view| self.decide(&request, view)).await? {}
+        let (authors, number) = (&self.inner.authors, self.inner.authors.begin());
+        let decide = |view: &View| {
+            let decided = self.decide(&request, view)?;
+            if let Some(author) = &author {
+                authors.note(number, author, view, &decided.0);
+            }
+            Ok(decided)
+        };
+        while !self
+            .change(decide)
+            .await
+            .inspect_err(|_| authors.withdraw(number))?
+        {}
         drop(claim);
         match &request {
             // Clients inspect a new network at once, and expect its subnet.

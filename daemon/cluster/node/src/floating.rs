@@ -113,7 +113,10 @@ fn updated(
         },
         None => saved?,
     };
-    if seen.mac.is_some() && seen.holder.is_some() && seen.setting.as_ref() == Some(&new.setting) {
+    if new.setting == FloatingSetting::Dhcp.to_string()
+        && seen.holder.is_some()
+        && seen.setting.as_ref() == Some(&new.setting)
+    {
         new.leased = seen.address;
     }
     Some(new)
@@ -195,7 +198,7 @@ fn publish(node: &Node, config: &Config, status: Status) {
     let status = FloatingStatus {
         setting: Some(config.setting.to_string()),
         address: status.address,
-        mac: config.dhcp_mac().map(|mac| mac.to_string()),
+        mac: Some(config.mac().to_string()),
         holder: status.holder,
         problem: condition.as_ref().map(Condition::text),
     };
@@ -212,12 +215,15 @@ fn has_managers_elsewhere(node: &Node) -> bool {
 }
 
 fn board(node: &Node) -> Board {
-    let conditions = node.conditions.list();
+    let (conditions, id) = (node.conditions.list(), node.id());
+    let is_untrusted =
+        (node.session_state.borrow().floating_address.iter()).any(|told| told.untrusted.contains(&id));
     Board {
         links: floating::links(),
         advertised: node.address().ip(),
         ready: node.tasks.borrow().is_some(),
         healthy: !node.config.witness
+            && !is_untrusted
             && !conditions
                 .iter()
                 .any(|condition| UNHEALTHY.contains(&condition.kind)),

@@ -60,7 +60,7 @@ async fn announce(
         () = shutdown.cancelled() => {}
         _ = is_original.wait_for(|is_original| *is_original) => {}
     }
-    let mut reached = node.own.reached.clone();
+    let (mut reached, mut floating) = (node.own.reached.clone(), node.floating.subscribe());
     while !shutdown.is_cancelled() {
         let (addresses, shown) = (reached.borrow_and_update().clone(), *page.borrow_and_update());
         let announcement = announcement(node);
@@ -86,6 +86,7 @@ async fn announce(
             Ok(()) = conditions.changed() => {}
             Ok(()) = reached.changed() => {}
             Ok(()) = page.changed() => {}
+            Ok(()) = floating.changed() => {}
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
         }
     }

@@ -17,10 +17,17 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 pub async fn follow(node: Arc<Node>, network: Network, shutdown: CancellationToken) {
     let (mut held, mut unreached) = (subscribe(&node.own.held), subscribe(&node.unreached));
     let mut last_error = LastMessage::default();
+    let mut floating = node.floating.subscribe();
     loop {
+        let address = floating.borrow_and_update().address;
         held.mark_unchanged();
         let others = unreached.borrow_and_update().clone();
-        match network.reconcile_lan(others).await {
+        let passed_on = network.set_floating(address).await;
+        match network
+            .reconcile_lan(others)
+            .await
+            .and_then(|networks| passed_on.map(|()| networks))
+        {
             Ok(networks) => {
                 last_error.clear();
                 let hidden = networks.into_iter().map(|(name, subnet)| {
@@ -43,6 +50,7 @@ pub async fn follow(node: Arc<Node>, network: Network, shutdown: CancellationTok
         tokio::select! {
             () = shutdown.cancelled() => return,
             Ok(()) = held.changed() => {}
+            Ok(()) = floating.changed() => {}
             Ok(()) = unreached.changed() => {}
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
         }

@@ -58,7 +58,9 @@ impl Cluster for Backend {
         {
             service.registry_auth = None;
         }
-        self.manager()?.submit(request).await
+        self.manager()?
+            .submit_by(request, server::roles::current_author())
+            .await
     }
 
     async fn standalone_containers(&self, wanted: Option<&str>) -> Option<Vec<ClusterContainer>> {

@@ -3,11 +3,12 @@
 use super::peers::Unready;
 use crate::Backend;
 use manager::Manager;
+use model::errdefs::Reason;
 use node::LocalNodeState;
 use server::{Error, Place};
 
 /// Swarm's words outside of a cluster.
-pub(crate) const NOT_IN_SWARM: &str = "This node is not a swarm manager. Use \"docker swarm init\" or \"docker swarm join\" to connect this \
+const NOT_IN_SWARM: &str = "This node is not a swarm manager. Use \"docker swarm init\" or \"docker swarm join\" to connect this \
      node to swarm and try again.";
 
 /// Swarm's refusal on a worker.
@@ -26,11 +27,12 @@ pub(crate) enum NoManager {
 
 impl From<NoManager> for Error {
     fn from(reason: NoManager) -> Self {
-        Self::Unavailable(match reason {
-            NoManager::NotOpen(text) => text,
-            NoManager::Worker => NOT_A_MANAGER.to_owned(),
-            NoManager::NotInSwarm => NOT_IN_SWARM.to_owned(),
-        })
+        let refusal = |text: &str| Self::Unavailable(text.to_owned()).because(Reason::NoClusterAccess);
+        match reason {
+            NoManager::NotOpen(text) => Self::Unavailable(text),
+            NoManager::Worker => refusal(NOT_A_MANAGER),
+            NoManager::NotInSwarm => refusal(NOT_IN_SWARM),
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! `docker swarm init`, `join`, `leave` and `unlock`: commands to the node's state machine.
 
-use super::leader::NOT_IN_SWARM;
+use super::leader::NoManager;
 use crate::Backend;
 use async_trait::async_trait;
 use controlapi::{cluster, subnets};
@@ -113,7 +113,7 @@ impl Swarm for Backend {
 
     fn in_swarm(&self) -> Result<(), Error> {
         match *self.node.state.borrow() {
-            LocalNodeState::Standalone => Err(Error::Unavailable(NOT_IN_SWARM.to_owned())),
+            LocalNodeState::Standalone => Err(NoManager::NotInSwarm.into()),
             _ => Ok(()),
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::lines::Lines;
 use backup::job::Job;
+use backup::place::Way;
 use bytes::{Bytes, BytesMut};
 use futures::future::OptionFuture;
 use serde::de::DeserializeOwned;
@@ -61,6 +62,8 @@ impl Process {
                 "the backup job has no standard streams".to_owned(),
             ));
         };
+        // Every role reads a failure, and only administrators may know the server's URL.
+        let url = (!matches!(job.place.way, Way::Folder(_))).then(|| job.place.name.clone());
         let reason = tokio::spawn(async move {
             let (mut lines, mut last) = (BufReader::new(errors).lines(), String::new());
             while let Ok(Some(line)) = lines.next_line().await {
@@ -68,7 +71,10 @@ impl Process {
                     last = line;
                 }
             }
-            last
+            match url {
+                Some(url) => last.replace(&url, "the backup server"),
+                None => last,
+            }
         });
         let mut job = serde_json::to_vec(job).map_err(Error::internal)?;
         job.push(b'\n');

@@ -72,7 +72,9 @@ async fn run(backend: Arc<Backend>, manager: Manager, (operation, number): (Oper
         let begun = Instant::now();
         let event = match attempt(&backend, &manager, &step, &request).await {
             Ok(event) => event,
-            Err(Error::Unavailable(reason)) => StepEvent::Interrupted(reason),
+            Err(error) if matches!(error.kind(), Error::Unavailable(_)) => {
+                StepEvent::Interrupted(error.to_string())
+            }
             Err(error) => StepEvent::Failed(error.to_string()),
         };
         let StepEvent::Interrupted(reason) = &event else {

@@ -118,7 +118,9 @@ impl Steps {
             let mut kept = kept.lock().await;
             let last = match Box::pin(backend.act(&context, &mut kept, request)).await {
                 Ok(output) => StepEvent::Done(output),
-                Err(Error::Unavailable(reason)) => StepEvent::Interrupted(reason),
+                Err(error) if matches!(error.kind(), Error::Unavailable(_)) => {
+                    StepEvent::Interrupted(error.to_string())
+                }
                 Err(error) => StepEvent::Failed(error.to_string()),
             };
             context.events.send_replace(last);

@@ -47,13 +47,14 @@ async fn note_changes(backend: &Backend, manager: &Manager) {
         }
         let seen = manager.seen();
         let (events, leads) = (events::between(&known, &seen), backend.leads_cluster());
+        let authors = manager.take_authors(&seen.view);
         if leads {
             let board = &backend.node.config.hostname;
             let elected = (!has_led)
                 .then(|| HistoryEntry::event(seen.now, "board", board, "leader", "became the leader"));
             for entry in elected
                 .into_iter()
-                .chain(controlapi::history::between(&known, &seen, &events))
+                .chain(controlapi::history::between(&known, &seen, &events, &authors))
             {
                 backend.history.add(HistoryEntry {
                     shared: true,

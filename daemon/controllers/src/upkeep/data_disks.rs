@@ -3,10 +3,13 @@
 
 use crate::Backend;
 use appliance::conditions::Source;
+use containers::Cluster as _;
 use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
 use futures::future::join_all;
-use model::{Condition, ConditionKind, DataDisk, DiskAction, DiskState, LocalContainer, LocalState, Node};
+use model::{
+    Backoff, Condition, ConditionKind, DataDisk, DiskAction, DiskState, LocalContainer, LocalState, Node,
+};
 use node::LocalNodeState;
 use runtime::Held;
 use server::peers::calls;
@@ -20,6 +23,8 @@ use tokio::time::sleep;
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Between two searches for a missing disk on the other boards, and the timeout of each.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(10);
+/// Between two questions about an unknown disk. The cluster may have no leader yet.
+const RECOGNITION: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
 
 /// Volumes of disks whose names are taken on this board, after the names of their disks.
 type Conflicts = watch::Sender<Vec<(String, String)>>;
@@ -32,6 +37,7 @@ pub async fn follow(backend: Arc<Backend>) {
         report(&backend, &conflicts),
         Box::pin(hold_containers(&backend, &conflicts)),
         Box::pin(forget_moved(&backend)),
+        Box::pin(recognize(&backend)),
     );
 }
 
@@ -191,6 +197,36 @@ async fn hold(backend: &Backend, lost: &Lost, held: &mut Vec<(LocalContainer, He
         }
     }
     is_complete
+}
+
+/// Asks whether the cluster knows a data disk that this board has never used: the store has volumes on the disk, or another board misses it.
+async fn recognize(backend: &Backend) {
+    let (mut changes, mut delay) = (backend.disks.changes(), RECOGNITION);
+    loop {
+        let disks = backend.disks.last_seen().await;
+        if disks.iter().all(|disk| disk.state != DiskState::OtherCluster) {
+            changes.next().await;
+            delay.reset();
+            continue;
+        }
+        let volumes = backend.local_volumes().await;
+        let copies = volumes.into_iter().flat_map(|volume| volume.copies);
+        let peers = backend.peers();
+        let answers = peers
+            .call_all(Node::is_trusted, calls::disks(), SEARCH_INTERVAL)
+            .await;
+        let elsewhere = answers.into_iter().filter_map(|(_, disks)| disks.ok()).flatten();
+        let recorded = elsewhere
+            .filter(|disk| disk.path.is_some())
+            .filter_map(|disk| disk.name);
+        backend
+            .disks
+            .set_known(copies.filter_map(|copy| copy.data_disk).chain(recorded).collect());
+        tokio::select! {
+            () = changes.next() => {}
+            () = sleep(delay.advance()) => {}
+        }
+    }
 }
 
 /// Forgets a missing disk once another board uses it.

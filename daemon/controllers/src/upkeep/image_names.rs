@@ -56,12 +56,12 @@ impl NameStore for ClusterImages {
         let answer = timeout(TIMEOUT, backend.peers().call_leader_or(&mut call, here)).await;
         answer
             .unwrap_or_else(|_| Err(backend.no_leader()))
-            .map_err(|error| match error {
+            .map_err(|error| match error.kind() {
                 Error::Unavailable(cause) => Error::Unavailable(format!(
                     "image names are stored by the managers, and can't be changed now. {}",
                     cause.trim_end_matches('.')
                 )),
-                error => error,
+                _ => error,
             })
     }
 }

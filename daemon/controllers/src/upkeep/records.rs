@@ -34,6 +34,11 @@ pub async fn follow(backend: Arc<Backend>) {
 }
 
 impl Backend {
+    /// Adds an entry to this board's history.
+    pub fn record(&self, entry: HistoryEntry) {
+        self.history.add(entry);
+    }
+
     /// True if this board leads a cluster, and not merely its own store.
     pub(super) fn leads_cluster(&self) -> bool {
         self.is_member() && self.manager().is_ok_and(|manager| manager.leads())

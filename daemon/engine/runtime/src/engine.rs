@@ -3,6 +3,7 @@
 use crate::config::Config;
 use crate::creations::Creations;
 use crate::exec_store::ExecStore;
+use crate::hangs::Hangs;
 use crate::health_status::HealthStatuses;
 use crate::holds::Holds;
 use crate::locks::ContainerLocks;
@@ -39,6 +40,7 @@ pub(crate) struct Engine {
     pub starts: Starts,
     pub creations: Creations,
     pub shims: Shims,
+    pub hangs: Hangs,
     pub oci_runtime: OciRuntime,
     pub config: Config,
     pub board: TemplateBoard,

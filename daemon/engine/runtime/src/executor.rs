@@ -8,6 +8,7 @@ use crate::engine::Engine;
 use crate::exec_store::ExecStore;
 use crate::exit_status::ExitStatus;
 use crate::facts;
+use crate::hangs::{Hangs, Hung};
 use crate::health_status::HealthStatuses;
 use crate::holds::Holds;
 use crate::local::Local;
@@ -110,6 +111,7 @@ impl Runtime {
             secrets: SecretCache::default(),
             starts: Starts::default(),
             creations: Creations::default(),
+            hangs: Hangs::default(),
             shims: shims.unwrap_or_default(),
             oci_runtime: OciRuntime::find().await,
             volumes,
@@ -133,6 +135,11 @@ impl Runtime {
     /// The kernel's functions for containers.
     pub fn sysinfo(&self) -> SysInfo {
         self.engine.sysinfo
+    }
+
+    /// Follows the containers that hang.
+    pub fn hung(&self) -> tokio::sync::watch::Receiver<Hung> {
+        self.engine.hangs.subscribe()
     }
 
     /// The board's volumes.

@@ -22,6 +22,7 @@ mod exec_store;
 mod executor;
 mod exit_status;
 mod facts;
+mod hangs;
 mod health;
 mod health_status;
 mod holds;
@@ -44,6 +45,7 @@ mod versions;
 
 pub use config::{ChangingLabels, Config};
 pub use executor::{OpenError, Runtime};
+pub use hangs::Hung;
 pub use holds::has_ended;
 pub use local::{Held, Local, credentials};
 pub use paused::PausedNote;

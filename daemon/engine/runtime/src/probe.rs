@@ -1,5 +1,6 @@
 //! Runs a short command inside a container and captures its output: for health checks, and commands before a backup.
 
+use crate::hangs::HangWatch;
 use crate::oom_score::OomScore;
 use containerd::{Client, ignore_not_found, status_error};
 use containerd_client::services::v1::{DeleteProcessRequest, ExecProcessRequest};
@@ -42,6 +43,7 @@ pub(crate) struct Answer {
 struct Probe {
     client: Client,
     container: String,
+    watch: HangWatch,
     oom_score: OomScore,
     /// The id of its process.
     id: String,
@@ -62,7 +64,7 @@ fn failed(error: impl std::fmt::Display) -> Error {
 /// If it can't be run at all: the container is gone, or there is no such program.
 pub(crate) async fn run(
     client: &Client,
-    container: &str,
+    watch: HangWatch,
     oom_score: OomScore,
     folder: &Path,
     args: &[String],
@@ -73,7 +75,8 @@ pub(crate) async fn run(
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let probe = Probe {
         client: client.clone(),
-        container: container.to_owned(),
+        container: watch.id.clone(),
+        watch,
         oom_score,
         id: format!("probe-{}-{number}", jiff::Timestamp::now().as_microsecond()),
         args: args.to_vec(),
@@ -106,10 +109,16 @@ impl Probe {
             spec: Some(self.process().await?),
             ..ExecProcessRequest::default()
         };
-        let created = self.client.tasks().exec(request).await;
-        created.map_err(status_error(RUNNING))?;
-        let start = self.client.start(&self.container, &self.id);
-        let started = tokio::time::timeout(START_TIMEOUT, start).await;
+        // An error without a status is the timeout.
+        let starting = async {
+            self.client.tasks().exec(request).await.map_err(Some)?;
+            let start = self.client.start(&self.container, &self.id);
+            tokio::time::timeout(START_TIMEOUT, start).await.map_err(|_| None)
+        };
+        let started = self.watch.during(starting).await;
+        if let Err(Some(status)) = started {
+            return Err(status_error(RUNNING)(status));
+        }
         // As with Docker, the command's own limit counts from its start.
         let limit = if started.is_ok() {
             self.limit

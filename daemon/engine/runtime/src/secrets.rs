@@ -3,7 +3,7 @@
 use crate::oci::SecretMount;
 use bytes::Bytes;
 use exec::{Error, File};
-use model::{ContainerSpec, FileKey, FileTarget, Task};
+use model::{ContainerSpec, FileKey, FileTarget, Redactor, Task};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use spec::template::{self, TemplateBoard};
 use std::collections::{BTreeMap, BTreeSet};
@@ -180,6 +180,27 @@ pub(crate) async fn fill_placeholders(secrets: &SecretCache, task: &mut Task) ->
     }
     template::fill_secrets(container, &values);
     Ok(())
+}
+
+/// Finds the values of a container's secrets in texts. `dir` is its tmpfs, which has them while no manager has sent them to a new daemon.
+pub(crate) async fn redactor(secrets: &SecretCache, dir: &Path, container: &ContainerSpec) -> Redactor {
+    let mut redactor = Redactor::default();
+    for (number, reference) in references(container).into_iter().enumerate() {
+        if !matches!(reference.key, FileKey::Secret(_)) {
+            continue;
+        }
+        let cached = secrets.files.borrow().get(&reference.key).cloned().flatten();
+        let value = match cached {
+            Some(file) => file.data.reveal().clone(),
+            None => tokio::fs::read(dir.join(number.to_string()))
+                .await
+                .unwrap_or_default()
+                .into(),
+        };
+        let placeholder = template::secret_placeholder(&reference.target.name);
+        redactor.add(&String::from_utf8_lossy(&value), &placeholder);
+    }
+    redactor
 }
 
 /// Fills in a template; what it names of other secrets and configs must be among the task's own.

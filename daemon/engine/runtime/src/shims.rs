@@ -8,21 +8,25 @@ mod groups;
 use crate::container_files;
 use crate::exit_status::ExitStatus;
 use groups::{GROUPS, Member};
-use model::Task;
+use model::{ServiceId, Task};
 use oci_spec::runtime::Spec;
 use parking_lot::Mutex;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 const ANNOTATION: &str = "io.containerd.runc.v2.group";
 const FILE: &str = "shim.json";
+/// The services that are remembered as troubled.
+const MAX_TROUBLED: usize = 256;
 
 /// The shared shims of a board.
 #[derive(Default)]
 pub(crate) struct Shims {
     containers: Mutex<HashMap<String, Entry>>,
+    /// Services and standalone containers that get shims of their own, the latest first.
+    troubled: Mutex<VecDeque<ServiceId>>,
     locks: [Arc<AsyncMutex<()>>; GROUPS],
 }
 
@@ -48,21 +52,34 @@ impl Shims {
         }
     }
 
-    /// Chooses the shim of a container that has no process, and names it in the container's spec.
-    pub fn assign(&self, id: &str, task: &Task, has_volumes: bool, spec: &mut Spec) {
+    /// Chooses the shim of a container that has no process, and names it in the container's spec. `hung`: the containers that hang.
+    pub fn assign(&self, id: &str, task: &Task, has_volumes: bool, hung: &BTreeSet<String>, spec: &mut Spec) {
         let mut containers = self.containers.lock();
         containers.remove(id);
         // Also for a shim of its own: a user's annotation must not choose a shim.
         let mut name = id.to_owned();
-        if groups::may_share(task, has_volumes) {
-            let active = containers.values().filter(|entry| !entry.has_ended);
-            let member = groups::choose(task, active.map(|entry| &entry.member));
+        let active = containers.values().filter(|entry| !entry.has_ended);
+        let member = groups::choose(task, active.map(|entry| &entry.member));
+        let mut stuck = hung.iter().filter_map(|id| containers.get(id));
+        if groups::may_share(task, has_volumes)
+            && !stuck.any(|entry| entry.member.group == member.group)
+            && !self.troubled.lock().contains(&task.service_id)
+        {
             name = format!("shared-{}", member.group);
             let has_ended = false;
             containers.insert(id.to_owned(), Entry { member, has_ended });
         }
         let annotations = spec.annotations_mut().get_or_insert_default();
         annotations.insert(ANNOTATION.to_owned(), name);
+    }
+
+    /// Takes the end of a container's process into account for its successors.
+    pub fn note_exit(&self, task: &Task, ended: &ExitStatus) {
+        let mut troubled = self.troubled.lock();
+        if groups::leaves_state(ended) && !troubled.contains(&task.service_id) {
+            troubled.truncate(MAX_TROUBLED - 1);
+            troubled.push_front(task.service_id.clone());
+        }
     }
 
     /// Saves a container's group in its run folder. Blocks.
@@ -109,10 +126,24 @@ mod tests {
     use futures::FutureExt as _;
 
     fn assign(shims: &Shims, id: &str, has_volumes: bool) -> String {
-        let mut spec = Spec::default();
+        let (mut spec, hung) = (Spec::default(), ["hung".to_owned()].into());
         spec.set_annotations(Some([(ANNOTATION.to_owned(), "shared-0".to_owned())].into()));
-        shims.assign(id, &Task::default(), has_volumes, &mut spec);
+        shims.assign(id, &Task::default(), has_volumes, &hung, &mut spec);
         spec.annotations().as_ref().unwrap()[ANNOTATION].clone()
+    }
+
+    #[test]
+    fn no_container_enters_a_shim_that_hangs_or_that_its_failure_may_have_left_state_in() {
+        let shims = Shims::default();
+        let assigned = ["hung", "b", "c", "d"].map(|id| assign(&shims, id, false));
+        assert_eq!(assigned, ["shared-0", "shared-1", "shared-2", "d"]);
+        shims.forget("hung");
+        for (exit_code, shim) in [(143, "shared-0"), (1, "e")] {
+            let ended =
+                serde_json::from_value(serde_json::json!({ "exit_code": exit_code, "out_of_memory": false }));
+            shims.note_exit(&Task::default(), &ended.unwrap());
+            assert_eq!(assign(&shims, "e", false), shim);
+        }
     }
 
     #[tokio::test]

@@ -52,6 +52,8 @@ pub enum Source {
     Floating,
     /// The containers' memory.
     Memory,
+    /// Containers that hang.
+    Hangs,
     /// The card's systems, and what the state folder keeps.
     Files,
 }

@@ -84,6 +84,8 @@ kinds! {
     CardWorn = "card-worn", Warning;
     /// The board's containers keep waiting for memory.
     MemoryPressure = "memory-pressure", Warning;
+    /// The runtime hangs for containers of the board.
+    ContainerHangs = "container-hangs", Warning;
     /// A data disk of the board is not plugged in, or was ejected.
     DiskMissing = "disk-missing", Critical;
     /// A data disk has failed, or shows signs of it.

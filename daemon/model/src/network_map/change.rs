@@ -253,6 +253,7 @@ mod tests {
         )
             .prop_map(|(number, networks, ports)| NetworkMap {
                 number,
+                board_ports: Vec::new(),
                 bound_ports: vec![BoundPort {
                     address: Ipv4Addr::LOCALHOST,
                     port: mesh_port(u16::try_from(number).unwrap_or(0)),

@@ -114,6 +114,7 @@ fn tables(news: &News) -> [Table; 2] {
     desired.apply(&NetworkMap {
         number: 1,
         bound_ports: Vec::new(),
+        board_ports: Vec::new(),
         lans: Vec::new(),
         routing: Default::default(),
         key: None,

@@ -116,6 +116,7 @@ fn network_map() -> NetworkMap {
     NetworkMap {
         number: 1,
         bound_ports: Vec::new(),
+        board_ports: Vec::new(),
         lans: Vec::new(),
         routing: Default::default(),
         key: None,

@@ -1,8 +1,9 @@
 //! The floating address on an interface. It has a lifetime, so the kernel removes it if the daemon hangs or dies.
 
-use crate::Link;
+use crate::{Link, Mac};
 use model::FLOATING_LABEL;
 use rtnetlink::packet_route::address::{AddressAttribute, CacheInfo};
+use rtnetlink::packet_route::neighbour::{NeighbourFlags, NeighbourState};
 use rtnetlink::{AddressMessageBuilder, Handle};
 use std::io;
 use std::net::Ipv4Addr;
@@ -42,6 +43,15 @@ impl Interface {
         ];
         request.message_mut().attributes.extend(attributes);
         request.execute().await.map_err(io::Error::other)
+    }
+
+    /// Makes the interface's hardware accept frames to another MAC address too. That is harmless on a board that does not hold the address.
+    pub async fn accept(&self, mac: Mac) -> io::Result<()> {
+        let request = self.handle.neighbours().add_bridge(self.index, &mac.0);
+        let request = request
+            .state(NeighbourState::Permanent)
+            .flags(NeighbourFlags::Own);
+        request.replace().execute().await.map_err(io::Error::other)
     }
 
     /// Removes the address. A failure is harmless: the address is absent, or expires.

@@ -8,6 +8,7 @@
 //! | `dhcp` | leases the address |
 //! | `links` | the board's interfaces, and the choice among them |
 //! | `kernel` | the address on the interface |
+//! | `own_mac` | the cluster's MAC address for the address's frames |
 //! | `participant` | connects the election to these effects |
 //!
 //! This crate must not know the store, sessions or containers.
@@ -18,6 +19,7 @@ mod dhcp;
 mod election;
 mod kernel;
 mod links;
+mod own_mac;
 mod participant;
 mod problem;
 

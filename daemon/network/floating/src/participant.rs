@@ -6,7 +6,7 @@ use crate::dhcp::{self, Lease, Outcome};
 use crate::election::{Action, Election};
 use crate::kernel::Interface;
 use crate::links::choose;
-use crate::{Link, Mac, Problem};
+use crate::{Link, Mac, Problem, own_mac};
 use model::{FloatingHolder, FloatingSetting, Hidden};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -50,9 +50,9 @@ pub struct Config {
 }
 
 impl Config {
-    /// The MAC address of the cluster's DHCP client, if the address is leased.
-    pub fn dhcp_mac(&self) -> Option<Mac> {
-        (self.setting == FloatingSetting::Dhcp).then(|| dhcp::mac_of(&self.cluster_id))
+    /// The cluster's MAC address, also that of its DHCP client.
+    pub fn mac(&self) -> Mac {
+        dhcp::mac_of(&self.cluster_id)
     }
 }
 
@@ -195,10 +195,10 @@ struct Participant<'a> {
 impl<'a> Participant<'a> {
     fn open(config: &'a Config, link: Link, address: Option<Ipv4Addr>) -> io::Result<Self> {
         let (now, address) = (Instant::now(), address.filter(|address| link.fits(*address)));
-        let leasing = config.dhcp_mac().map(|mac| Leasing {
+        let leasing = (config.setting == FloatingSetting::Dhcp).then(|| Leasing {
             client: dhcp::Client {
                 link: link.clone(),
-                mac,
+                mac: config.mac(),
                 hostname: config.dhcp_name.clone(),
             },
             exchange: None,
@@ -317,6 +317,9 @@ impl<'a> Participant<'a> {
         if let Some(address) = wanted
             && self.added.is_none_or(|(_, due)| now >= due)
         {
+            if self.added.is_none() {
+                self.take_own_mac(address).await;
+            }
             self.interface.add(address, LIFETIME).await?;
             self.leftover = None;
             if self.added.replace((address, now + RENEW_INTERVAL)).is_none() {
@@ -327,12 +330,30 @@ impl<'a> Participant<'a> {
             && let Some(leftover) = self.leftover.take()
         {
             self.interface.remove(leftover).await;
+            own_mac::stop_rewriting().await;
         }
         for action in &actions {
             self.send(action, EVERYBODY);
         }
         self.start_lease(now);
         Ok(())
+    }
+
+    /// Answers with the cluster's MAC address if the link and the kernel allow that, and otherwise with the board's.
+    async fn take_own_mac(&mut self, address: Ipv4Addr) {
+        if !own_mac::fits(&self.link) {
+            return;
+        }
+        let (mac, interface, link) = (self.config.mac(), &self.interface, &self.link);
+        let taken = async {
+            interface.accept(mac).await?;
+            own_mac::rewrite(link, address, mac)
+                .await
+                .map_err(io::Error::other)
+        };
+        if let Err(error) = taken.await {
+            tracing::warn!(%error, "giving the floating address its own MAC address failed, so it has the board's");
+        }
     }
 
     /// A packet that can't be sent is like one that is lost.
@@ -426,6 +447,7 @@ impl<'a> Participant<'a> {
     async fn release(&mut self) {
         if let Some((address, _)) = self.added.take() {
             self.interface.remove(address).await;
+            own_mac::stop_rewriting().await;
             tracing::info!(%address, "this board has released the floating address");
         }
     }

@@ -89,6 +89,8 @@ pub struct DesiredState {
     pub port_80: Option<u16>,
     /// The routes' proxy while it runs. It takes the place of `port_80`, and passes other names on to that server.
     pub proxy: Option<model::route::ProxyPorts>,
+    /// The cluster's floating address, whichever board holds it.
+    pub floating: Option<Ipv4Addr>,
     /// The largest packet that crosses the ingress network's tunnel unfragmented, in bytes.
     pub ingress_path_mtu: Option<u32>,
     /// The state of IPv6 on the board.
@@ -111,6 +113,7 @@ impl DesiredState {
             bound_program_ports: BTreeSet::new(),
             port_80: None,
             proxy: None,
+            floating: None,
             ingress_path_mtu: None,
             ipv6: BoardIpv6::default(),
         }

@@ -5,6 +5,7 @@
 mod between_boards;
 mod board;
 mod board_ipv6;
+mod floating;
 mod policy_routes;
 mod proxy;
 mod ranges;

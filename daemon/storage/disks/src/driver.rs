@@ -208,7 +208,8 @@ impl Driver {
         };
         let own = identity.clone();
         let wanted = self.with(move |device, shared| {
-            let (record, cluster) = (shared.known.record(&own.name), shared.cluster.borrow().clone());
+            let (record, mut cluster) = (shared.known.record(&own.name), shared.cluster.borrow().clone());
+            cluster.disks.extend(shared.known.forgotten());
             Ok(rules::wanted(&own, record.as_ref(), &cluster, &device.plug()))
         });
         match wanted.await? {

@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::{Path, PathBuf};
 
+const FORGOTTEN: &str = "forgotten.json";
+const MAX_FORGOTTEN: usize = 64;
+
 /// What the board remembers of a disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -84,8 +87,20 @@ impl Known {
     }
 
     pub fn forget(&self, name: &str) -> io::Result<()> {
+        let mut forgotten = self.forgotten();
+        forgotten.retain(|known| known != name);
+        forgotten.insert(0, name.to_owned());
+        forgotten.truncate(MAX_FORGOTTEN);
+        // A full card must not keep a user from forgetting a disk.
+        let _ = atomicfile::write_json(&self.state.join(FOLDER).join(FORGOTTEN), &forgotten);
         atomicfile::remove(&self.path(name))?;
         atomicfile::remove(&self.file(name))
+    }
+
+    /// The names of the disks that the board has used and forgotten, the latest first.
+    pub fn forgotten(&self) -> Vec<String> {
+        let read = atomicfile::read_json(&self.state.join(FOLDER).join(FORGOTTEN));
+        read.ok().flatten().unwrap_or_default()
     }
 
     /// Adds the known disks that are not plugged in to a list, and the paths of all known ones.

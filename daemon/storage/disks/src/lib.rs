@@ -63,11 +63,19 @@ pub struct Config {
 #[derive(Clone)]
 pub struct Disks(Arc<Shared>);
 
+/// The board's cluster.
+#[derive(Clone, Default)]
+struct Cluster {
+    /// Empty if the board has no cluster.
+    id: String,
+    /// The names of data disks that boards of the cluster have used.
+    disks: BTreeSet<String>,
+}
+
 struct Shared {
     config: Config,
     known: Known,
-    /// The id of the board's cluster; empty if it has none.
-    cluster: watch::Sender<String>,
+    cluster: watch::Sender<Cluster>,
     /// Notified when the kernel reports a change of a block device.
     hotplug: watch::Sender<()>,
     plugged: watch::Sender<BTreeMap<Device, DataDisk>>,
@@ -146,7 +154,14 @@ impl Disks {
     pub fn set_cluster(&self, id: &str) {
         self.0
             .cluster
-            .send_if_modified(|known| std::mem::replace(known, id.to_owned()) != id);
+            .send_if_modified(|known| std::mem::replace(&mut known.id, id.to_owned()) != id);
+    }
+
+    /// Names the data disks that the cluster knows. The board mounts those unasked.
+    pub fn set_known(&self, disks: BTreeSet<String>) {
+        self.0
+            .cluster
+            .send_if_modified(|known| std::mem::replace(&mut known.disks, disks.clone()) != disks);
     }
 
     /// Follows the disks.

@@ -39,7 +39,7 @@ pub(crate) fn open(partition: &str, link: &Path, prepare: fn(&Path) -> io::Resul
                 Some(partition),
                 &point,
                 Some("ext4"),
-                MsFlags::MS_NOATIME,
+                MsFlags::MS_NOATIME | MsFlags::MS_NODEV,
                 Some(OPTIONS),
             )?;
         }

@@ -1,5 +1,6 @@
 //! Decisions about disks. Pure.
 
+use crate::Cluster;
 use crate::content::Identity;
 use crate::device::Activity;
 use crate::known::Record;
@@ -12,8 +13,16 @@ use model::{
 const MIN_SIZE: u64 = 64 << 20;
 
 /// The state that a data disk is to have. `record`: the board's record of that name. `plug`: the disk's [`crate::device::Device::plug`].
-pub(crate) fn wanted(identity: &Identity, record: Option<&Record>, cluster: &str, plug: &str) -> DiskState {
-    let is_own = !cluster.is_empty() && identity.cluster == cluster;
+///
+/// Anybody can read a cluster's id from its certificates, and mark a disk with it. So a disk that is new to the board must also be known to the cluster.
+pub(crate) fn wanted(
+    identity: &Identity,
+    record: Option<&Record>,
+    cluster: &Cluster,
+    plug: &str,
+) -> DiskState {
+    let is_known = record.is_some() || cluster.disks.contains(&identity.name);
+    let is_own = is_known && !cluster.id.is_empty() && identity.cluster == cluster.id;
     match record {
         _ if !is_own && record.is_none_or(|record| record.cluster != identity.cluster) => {
             DiskState::OtherCluster
@@ -57,7 +66,7 @@ pub(crate) fn check(disk: &DataDisk, action: &DiskAction) -> Result<(), String> 
             "is not the disk that you were shown, or its content has changed; nothing was erased".to_owned()
         }
         (Use, Ejected | Failed) | (Adopt, OtherCluster | Ejected | Failed) if is_data_disk => return Ok(()),
-        (Use, OtherCluster) => "belongs to another cluster: take it over with --adopt".to_owned(),
+        (Use, OtherCluster) => "is not known to this cluster: take it over with --adopt".to_owned(),
         (Use | Adopt, _) => "is no data disk yet, and must be erased to become one".to_owned(),
     };
     Err(format!("{id} {reason}"))
@@ -151,7 +160,7 @@ mod tests {
 
     #[test]
     fn a_disk_is_mounted_only_by_its_cluster_or_by_a_board_that_had_it() {
-        let state = |marked: &str, record: Option<(&str, Option<&str>)>, cluster| {
+        let state = |marked: &str, record: Option<(&str, Option<&str>)>, cluster: &str| {
             let identity = Identity {
                 cluster: marked.to_owned(),
                 ..Identity::default()
@@ -161,8 +170,15 @@ mod tests {
                 ejected: ejected.map(str::to_owned),
                 ..Record::default()
             });
-            wanted(&identity, record.as_ref(), cluster, "now")
+            let (id, disks) = (cluster.to_owned(), [identity.name.clone()].into());
+            wanted(&identity, record.as_ref(), &Cluster { id, disks }, "now")
         };
+        let (id, disks) = ("a".to_owned(), [].into());
+        let forged = Identity {
+            cluster: id.clone(),
+            ..Identity::default()
+        };
+        assert_eq!(wanted(&forged, None, &Cluster { id, disks }, "now"), OtherCluster);
         assert_eq!(state("a", None, "a"), InUse);
         assert_eq!(state("a", Some(("a", None)), ""), InUse, "early in a boot");
         assert_eq!([state("b", None, "a"), state("", None, "")], [OtherCluster; 2]);

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The folder for them, beside that of volumes.
-const FOLDER: &str = "moved-volumes";
+pub(crate) const FOLDER: &str = "moved-volumes";
 /// A marker in the folder of a volume whose files have moved, with the time of the move.
 const NOTE: &str = "moved";
 /// In the folder of a volume whose files go into a replicated one.

@@ -19,11 +19,28 @@ pub(crate) const FOLDER: &str = "volumes";
 /// Prepares a data disk that is mounted at `folder`, before it is opened.
 ///
 /// # Errors
-/// If the disk can't be written.
+/// If the disk can't be written, or has a link that the daemon would follow.
 pub fn prepare_disk(folder: &Path) -> Result<()> {
+    let folders = [FOLDER, moved::FOLDER, "replicated"].map(|name| folder.join(name));
+    if let Some(link) = folders.iter().find_map(|folder| find_link(folder, 2)) {
+        let link = link.strip_prefix(folder).unwrap_or(&link).display();
+        return Err(Error::other(format!(
+            "{link} is a symbolic link, which could lead to the board's own files: remove the link on another computer"
+        )));
+    }
     let volumes = folder.join(FOLDER);
     remove_unfinished(&volumes);
     std::fs::create_dir_all(volumes)
+}
+
+/// The first link at `path`, or at most `depth` levels below. Links within a volume's files are only followed inside containers.
+fn find_link(path: &Path, depth: usize) -> Option<PathBuf> {
+    if path.is_symlink() {
+        return Some(path.to_owned());
+    }
+    let depth = depth.checked_sub(1)?;
+    let mut entries = std::fs::read_dir(path).ok()?.flatten();
+    entries.find_map(|entry| find_link(&entry.path(), depth))
 }
 
 impl Volumes {

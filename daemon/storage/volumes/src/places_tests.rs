@@ -211,3 +211,26 @@ fn a_restore_replaces_a_volume_whose_disk_is_missing() {
     assert_eq!(board.start().link_disks(|_| true).len(), 1);
     assert_eq!(rows(&volumes, "db"), "saved");
 }
+
+#[test]
+fn a_disk_with_a_link_in_place_of_a_volumes_own_files_is_refused() {
+    for (link, is_refused) in [
+        ("volumes", true),
+        ("volumes/photos", true),
+        ("volumes/photos/_data", true),
+        ("volumes/photos/volume.json", true),
+        ("volumes/photos/_data/latest", false),
+        ("shortcut", false),
+    ] {
+        let disk = tempfile::tempdir().unwrap();
+        let path = disk.path().join(link);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::os::unix::fs::symlink("/nonexistent", path).unwrap();
+        let refusal = super::prepare_disk(disk.path()).err();
+        assert_eq!(
+            refusal.is_some_and(|error| error.to_string().contains("symbolic link")),
+            is_refused,
+            "{link}"
+        );
+    }
+}

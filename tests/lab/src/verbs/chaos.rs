@@ -2,6 +2,7 @@
 
 mod client;
 mod health;
+mod held;
 mod journals;
 mod kinds;
 mod large;
@@ -28,6 +29,7 @@ use lab::{
 use super::{build::Build, setup::Setup};
 use client::Clients;
 use health::Health;
+use held::Held;
 use journals::Writers;
 use kinds::{Event, Kind, MOST_BOARDS};
 use losses::Losses;
@@ -99,6 +101,7 @@ impl Chaos {
         }
         notes::begin(&lab)?;
         journals::begin(&lab)?;
+        held::begin(&lab)?;
         let ended = self.live(&lab, &kinds);
         ended.with_context(|| {
             let minutes = self.minutes;
@@ -142,7 +145,7 @@ impl Chaos {
         let losses = Losses::start(lab, since)?;
         let watch = Watch::start(lab.name(), self.boards, &health, since);
         let clients = Clients::start(lab.name(), self.seed);
-        let writers = Writers::start(lab, since);
+        let (writers, held) = (Writers::start(lab, since), Held::start(lab, &health, since));
         let active = Active {
             lab,
             health: &health,
@@ -162,7 +165,7 @@ impl Chaos {
             outcome.table(&seen),
             synced.len() + journals.iter().map(|journal| journal.synced.len()).sum::<usize>()
         );
-        println!("{}", losses.check()?);
+        println!("{}\n{}", losses.check()?, held.stop()?);
         lab::must_become("all that was promised", TIMEOUT, || {
             let broken = ledger.broken(&client::found(lab.board(1))?);
             ensure!(broken.is_empty(), "{}", broken.join("\n  "));
@@ -327,6 +330,7 @@ fn nothing_left(lab: &Lab) -> Result<()> {
         }
         notes::end(lab);
         journals::end(lab);
+        held::end(lab);
         let left: Vec<String> = lab.boards().iter().flat_map(containers).collect();
         if !left.is_empty() {
             bail!("containers are left over:\n  {}", left.join("\n  "));

@@ -193,7 +193,7 @@ async fn admit(State(state): State<ApiState>, request: Request, next: Next) -> R
     let client = Client::of(&request);
     let may = client.may(request.method(), request.uri());
     let mut response = match check_certificate(&state, &client).and(may) {
-        Ok(()) => next.run(request).await,
+        Ok(()) => client.scope(next.run(request)).await,
         Err(error) => HttpError(error).into_response(),
     };
     let headers = response.headers_mut();

@@ -181,6 +181,7 @@ async fn a_certificate_is_called_revoked_only_by_who_knows() {
         request.extensions_mut().insert(Client {
             role: AccessRole::View,
             certificate: Some(certificate.to_owned()),
+            author: None,
         });
         let answered = router(Arc::<MockBackend>::default())
             .oneshot(request)

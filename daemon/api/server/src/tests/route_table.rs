@@ -60,6 +60,7 @@ async fn is_refused(row: &Row, role: AccessRole, is_forwarded: bool) -> bool {
         let client = Client {
             role,
             certificate: None,
+            author: None,
         };
         let answered = for_client(api, client).oneshot(request.map(Body::from));
         answered.await.unwrap().status()

@@ -40,7 +40,7 @@ fn floating(status: &FloatingStatus) -> Markup {
                 dl.facts {
                     div { dt { "Address" } dd { @match status.address { Some(address) => (address), None => "waiting for DHCP" } } }
                     (fact("Held by", status.holder.as_ref().map_or("no board", |holder| &holder.hostname)))
-                    @if let Some(mac) = &status.mac { div { dt { "Leased by DHCP to" } dd { (mac) } } }
+                    @if let Some(mac) = &status.mac { div { dt { "MAC address" } dd { (mac) } } }
                 }
             }
             @if let Some(problem) = &status.problem { p.note.bad { (with_commands(problem)) } }

@@ -17,7 +17,7 @@ pub(crate) struct Target {
     pub(super) is_led: bool,
     /// Nodes that are unreachable from here, and their ports. They get no connections, even before the managers notice.
     unreachable: BTreeMap<NodeId, u16>,
-    /// The last endpoints of peers that have left the map with all their tasks at once, as lost boards do.
+    /// The last endpoints of peers whose tasks have all stopped taking connections at once, as those of lost boards do.
     dropped: BTreeMap<NodeId, Vec<(NetworkId, Endpoint)>>,
     /// Those of these peers that have answered since the last map.
     returned: BTreeSet<NodeId>,
@@ -44,7 +44,8 @@ impl Target {
 
     /// Takes a newer map.
     pub(super) fn receive(&mut self, network_map: Arc<NetworkMap>) {
-        let listed: BTreeSet<&NodeId> = endpoints(&network_map).map(|(_, one)| &one.node).collect();
+        let serving = endpoints(&network_map).filter(|(_, one)| one.accepts_connections);
+        let listed: BTreeSet<&NodeId> = serving.map(|(_, one)| &one.node).collect();
         let before = self.received.iter().flat_map(|before| endpoints(before));
         for (network, one) in before.filter(|(_, one)| one.accepts_connections && !listed.contains(&one.node))
         {
@@ -94,7 +95,7 @@ impl Target {
         peers.collect::<BTreeMap<_, _>>().into_iter().collect()
     }
 
-    /// The map to apply: without tasks on nodes that can't be reached, and with those of nodes that have returned.
+    /// The map to apply: tasks on nodes that can't be reached take no new connections, and those of nodes that have returned do.
     pub(super) fn network_map(&self) -> Option<Arc<NetworkMap>> {
         let received = self.received.as_ref()?;
         if self.unreachable.is_empty() && self.returned.is_empty() {
@@ -102,15 +103,21 @@ impl Target {
         }
         let mut network_map = (**received).clone();
         for network in &mut network_map.networks {
-            let taken: BTreeSet<_> = network.endpoints.iter().map(|one| one.address).collect();
+            for one in &mut network.endpoints {
+                one.accepts_connections &= !self.unreachable.contains_key(&one.node);
+            }
+            let is_taken = |dropped: &Endpoint| {
+                let mut all = network.endpoints.iter();
+                all.any(|one| one.address == dropped.address && one.task != dropped.task)
+            };
+            let returned = self.returned.iter().filter_map(|node| self.dropped.get(node));
+            let restored = returned
+                .flatten()
+                .filter(|(id, one)| *id == network.id && !is_taken(one) && is_last_resort(network, one));
+            let restored: Vec<Endpoint> = restored.map(|(_, one)| one.clone()).collect();
             network
                 .endpoints
-                .retain(|one| !self.unreachable.contains_key(&one.node));
-            let returned = self.returned.iter().filter_map(|node| self.dropped.get(node));
-            let restored = returned.flatten().filter(|(id, one)| {
-                *id == network.id && !taken.contains(&one.address) && is_last_resort(network, one)
-            });
-            let restored: Vec<Endpoint> = restored.map(|(_, one)| one.clone()).collect();
+                .retain(|one| restored.iter().all(|again| again.task != one.task));
             network.endpoints.extend(restored);
         }
         Some(Arc::new(network_map))
@@ -170,6 +177,7 @@ mod tests {
     fn connected(target: &Target) -> String {
         let network_map = target.network_map().unwrap();
         endpoints(&network_map)
+            .filter(|(_, one)| one.accepts_connections)
             .map(|(_, one)| one.node.as_str())
             .collect()
     }
@@ -181,6 +189,8 @@ mod tests {
         assert!(target.peers_to_probe(PORT).is_empty());
         assert!(target.mark_unreachable(&gone, 7));
         assert_eq!(connected(&target), "b");
+        let kept = endpoints(&target.network_map().unwrap()).count();
+        assert_eq!(kept, 2, "open connections to a suspected board must stay");
         // A leader that does not know yet has it in its map still.
         target.receive(map(&[("a", 1), ("b", 2), ("c", 3)]));
         assert_eq!(connected(&target), "bc");
@@ -192,6 +202,16 @@ mod tests {
         assert!(target.is_settled());
         target.receive(map(&[("a", 1), ("b", 2)]));
         assert_eq!(connected(&target), "ab");
+    }
+
+    #[test]
+    fn a_task_that_a_lost_leader_suspected_takes_connections_again() {
+        let (mut target, mut suspected) = (Target::new(Some(map(&[("a", 1)]))), map(&[("a", 1)]));
+        Arc::make_mut(&mut suspected).networks[0].endpoints[0].accepts_connections = false;
+        target.receive(suspected);
+        target.is_led = false;
+        assert!(target.mark_reachable(&"a".into()));
+        assert_eq!(target.network_map(), Some(map(&[("a", 1)])));
     }
 
     #[test]

@@ -79,6 +79,11 @@ fn floating_address(view: &View) -> Option<proto::FloatingAddress> {
         setting: FloatingSetting::of(&cluster.spec)?.to_string(),
         secret: pki::derived_secret(&cluster.keys.as_ref()?.ca_key, "floating address"),
         cluster_id: cluster.id.to_string(),
+        untrusted: view
+            .nodes()
+            .filter(|node| !node.is_trusted_by(Some(cluster)))
+            .map(|node| node.id.to_string())
+            .collect(),
     })
 }
 

@@ -11,9 +11,9 @@ mod topology;
 
 pub(super) use topology::Topology;
 
-use entries::{Attached, Place};
+use entries::{Attached, Place, Sight};
 use imbl::OrdMap;
-use model::network_map::{Endpoint, NetworkMap, NetworkMapChange, NetworkService, Overlay, Peer};
+use model::network_map::{BoardPort, Endpoint, NetworkMap, NetworkMapChange, NetworkService, Overlay, Peer};
 use model::route::Routing;
 use model::{MTU_OPTION, Network, NetworkId, NodeId, Protocol, Task, WireguardKey};
 use state::View;
@@ -33,6 +33,7 @@ pub(super) struct NodeMap {
     networks: Networks,
     lans: Networks,
     ports: Arc<Ports>,
+    board_ports: Arc<Vec<BoardPort>>,
     routing: Arc<Routing>,
     /// Set if the node's release can't read the ranges among the ports: true if they are few enough to be listed port by port.
     unfolds: Option<bool>,
@@ -66,6 +67,7 @@ impl NodeMap {
             let members = topology.members(&network.id);
             (network.id.clone(), (network, members))
         };
+        let is_trusted = own.is_some_and(|node| node.is_trusted_by(view.cluster().map(|cluster| &**cluster)));
         let is_earlier = own.is_none_or(|node| node.protocol() < Protocol::V2);
         Self {
             node: me.clone(),
@@ -73,10 +75,12 @@ impl NodeMap {
             networks: networks.map(with_members).collect(),
             lans: lans(view, me).map(with_members).collect(),
             ports: topology.ports.clone(),
+            board_ports: topology.board_ports.clone(),
             // An earlier release has no proxy, and needs no keys.
             routing: match is_earlier {
                 true => Arc::default(),
-                false => topology.routing.clone(),
+                false if is_trusted => topology.routing.clone(),
+                false => Arc::new(with_own_keys(&topology.routing, view, me)),
             },
             unfolds: (is_earlier && topology.ports.has_ranges)
                 .then(|| model::ranges_fit_unfolded(view.services().map(|service| &**service))),
@@ -130,6 +134,7 @@ impl NodeMap {
         NetworkMap {
             key: self.key,
             bound_ports: self.ports.bound.clone(),
+            board_ports: self.board_ports.to_vec(),
             ..NetworkMap::default()
         }
     }
@@ -195,8 +200,32 @@ impl NodeMap {
     }
 
     fn endpoint<'a>(&self, attached: &'a Attached) -> Option<&'a Endpoint> {
-        Some(&attached.endpoint).filter(|endpoint| !attached.is_lost || endpoint.node == self.node)
+        match &attached.for_others {
+            _ if attached.endpoint.node == self.node => Some(&attached.endpoint),
+            Sight::AsItIs => Some(&attached.endpoint),
+            Sight::Suspected(endpoint) => Some(endpoint),
+            Sight::Gone => None,
+        }
     }
+}
+
+/// The routing for an untrusted worker. It gets the keys of the routes whose tasks it runs, as it sees their requests anyway, and no wildcard's.
+fn with_own_keys(routing: &Routing, view: &View, me: &NodeId) -> Routing {
+    let runs = |service: &model::ServiceId| {
+        let mut tasks = view.tasks_of_node(me);
+        tasks.any(|task| task.service_id == *service && !task.status.state.is_final())
+    };
+    let is_own = |name: &String| {
+        routing
+            .routes
+            .iter()
+            .any(|route| route.name == *name && runs(&route.service))
+    };
+    let mut own = routing.clone();
+    own.https
+        .certificates
+        .retain(|certificate| certificate.names.iter().all(is_own));
+    own
 }
 
 /// The entries of `all` that are not the same in `others`.

@@ -323,22 +323,6 @@ fn an_encrypted_network_knows_only_boards_with_keys_and_a_new_key_is_news_to_all
 }
 
 #[test]
-fn a_board_that_does_not_answer_is_left_out_but_by_itself() {
-    let (view, mut reports) = world();
-    let gone = view.tasks().next().unwrap().node_id.clone().unwrap();
-    let other = view.nodes().find(|node| node.id != gone).unwrap().id.clone();
-    let on = |reports: &Reports, me: &NodeId| {
-        let map = of_node(&view, reports, me);
-        let endpoints = map.networks.into_iter().flat_map(|network| network.endpoints);
-        endpoints.filter(|endpoint| endpoint.node == gone).count()
-    };
-    let (before, own) = (on(&reports, &other), on(&reports, &gone));
-    assert!(before > 0 && own > 0);
-    reports.nodes.entry(gone.clone()).or_default().unreachable = true;
-    assert_eq!((on(&reports, &other), on(&reports, &gone)), (0, own));
-}
-
-#[test]
 fn a_mesh_that_was_removed_is_none_while_its_tasks_end() {
     let (view, reports) = world();
     let mesh = (**view.network(&"mesh".into()).unwrap()).clone();
@@ -463,4 +447,41 @@ fn the_mesh_carries_full_packets_unless_a_node_of_an_earlier_release_is_up() {
         let found: Vec<bool> = network_map.networks.iter().map(|one| one.full_packets).collect();
         assert_eq!(found, expected, "{protocol} {state:?}");
     }
+}
+
+#[test]
+fn a_silent_boards_task_takes_no_new_connections_and_keeps_the_open_ones_until_it_is_replaced() {
+    let (view, mut reports) = world();
+    let seen = |view: &View, reports: &Reports, by: &NodeId, task: &Task| {
+        let map = of_node(view, reports, by);
+        let mut endpoints = map.networks.into_iter().flat_map(|network| network.endpoints);
+        Some(
+            endpoints
+                .find(|endpoint| endpoint.task == task.id)?
+                .accepts_connections,
+        )
+    };
+    let sights = |view: &View, reports: &Reports, task: &Task| {
+        let own = task.node_id.as_ref().unwrap();
+        let other = view.nodes().find(|node| node.id != *own).unwrap();
+        (
+            seen(view, reports, own, task),
+            seen(view, reports, &other.id, task),
+        )
+    };
+    let serving = view
+        .tasks()
+        .find(|task| sights(&view, &reports, task) == (Some(true), Some(true)));
+    let mut task = (**serving.unwrap()).clone();
+    reports
+        .nodes
+        .entry(task.node_id.clone().unwrap())
+        .or_default()
+        .unreachable = true;
+    assert_eq!(sights(&view, &reports, &task), (Some(true), Some(false)));
+    task.desired_state = TaskState::Shutdown;
+    let mut replaced = Transaction::new();
+    replaced.update(task.clone());
+    let view = view.apply(view.index() + 1, &replaced).unwrap();
+    assert_eq!(sights(&view, &reports, &task), (Some(false), None));
 }

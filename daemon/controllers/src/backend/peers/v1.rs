@@ -171,7 +171,7 @@ impl containers_server::Containers for ContainersService {
         let mut reply = CreateContainerReply::default();
         match self.containers.create(config, auth.map(Hidden::new)).await {
             Ok(created) => (reply.id, reply.warnings) = (created.id, created.warnings),
-            Err(Error::Unavailable(_)) if !leads() => {
+            Err(error) if matches!(error.kind(), Error::Unavailable(_)) && !leads() => {
                 return Err(Status::aborted("this manager no longer leads"));
             }
             Err(error) => reply.refusal = Some(Refusal::from(&error)),

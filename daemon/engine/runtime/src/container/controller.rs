@@ -156,6 +156,7 @@ impl Controller for Container {
         match tokio::time::timeout(KILL_TIMEOUT, self.wait_exit()).await {
             Ok(ended) => ended?,
             Err(_) => {
+                self.hang_watch().note();
                 return Err(Error::Temporary(
                     "a killed process has not exited yet: waiting for the kernel".to_owned(),
                 ));

@@ -48,16 +48,7 @@ impl Container {
                 continue;
             }
             let start = Timestamp::now();
-            let (client, folder) = (&self.engine.client, self.run_folder());
-            let asked = probe::run(
-                client,
-                &self.id,
-                self.oom_score(),
-                &folder,
-                &check.command,
-                check.timeout,
-            );
-            let (age, asked) = with_age(begun, Box::pin(asked)).await;
+            let (age, asked) = with_age(begun, self.probe(&check.command, check.timeout)).await;
             let answer = match asked {
                 Ok(answer) => answer,
                 // The container has exited, or containerd is unavailable: the wait for its exit will notice.

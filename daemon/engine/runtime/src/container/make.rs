@@ -32,6 +32,13 @@ const INITS: [&str; 3] = [
 impl Container {
     /// Makes all of it. What an earlier try has made is made anew, but for its root file system.
     pub async fn make(&self) -> Result<(), Error> {
+        match Box::pin(self.make_unredacted()).await {
+            Ok(()) => Ok(()),
+            Err(error) => Err(self.redacted(error).await),
+        }
+    }
+
+    async fn make_unredacted(&self) -> Result<(), Error> {
         let default = ContainerSpec::default();
         let mut task = self.expanded()?;
         if let Some(container) = &mut task.spec.container_spec
@@ -125,9 +132,13 @@ impl Container {
             self.engine.oci_runtime.adapt(resources, parts.sysinfo.cgroup_v2);
         }
         let has_volumes = !parts.uses.is_empty();
-        self.engine
-            .shims
-            .assign(&self.id, parts.task, has_volumes, &mut spec);
+        self.engine.shims.assign(
+            &self.id,
+            parts.task,
+            has_volumes,
+            &self.engine.hangs.ids(),
+            &mut spec,
+        );
         serde_json::to_vec(&spec).map_err(|error| Error::Fatal(format!("a container's spec: {error}")))
     }
 

@@ -9,6 +9,7 @@ mod make;
 mod mounted_images;
 mod ports;
 mod process;
+mod redact;
 mod remove;
 mod reserved_volumes;
 mod rootfs;
@@ -18,6 +19,7 @@ pub(crate) use controller::result;
 pub(crate) use events::{container_event, networks};
 
 use crate::engine::Engine;
+use crate::hangs::HangWatch;
 use crate::logs::{LogLimits, make_fifo};
 use crate::oci;
 use crate::oom_score::OomScore;
@@ -94,6 +96,10 @@ impl Container {
             group: oci::control_group(&self.task, &self.id),
             adjustment: oci::oom_score_adj(self.spec(), self.engine.sysinfo),
         }
+    }
+
+    pub fn hang_watch(&self) -> HangWatch {
+        self.engine.hangs.of(&self.id, &self.task.origin.service_name)
     }
 
     /// Lists the parts of volumes that it mounts.

@@ -49,7 +49,11 @@ impl Container {
     }
 
     pub async fn kill(&self, signal: u32, all: bool) -> Result<(), Error> {
-        match self.engine.client.kill(&self.id, "", signal, all).await {
+        match self
+            .hang_watch()
+            .during(self.engine.client.kill(&self.id, "", signal, all))
+            .await
+        {
             Ok(()) => Ok(()),
             // It ended by itself meanwhile.
             Err(status) if matches!(status.code(), Code::NotFound | Code::FailedPrecondition) => Ok(()),
@@ -127,6 +131,7 @@ impl Container {
             finished: Some(container_files::timestamp(answer.exited_at)),
             error: String::new(),
         };
+        self.engine.shims.note_exit(&self.task, &ended);
         // A subscriber may immediately inspect or restart the container: so publish last, but also if the future is dropped.
         let publish = PublishEnd(self, &ended);
         let (kept, folder) = (ended.clone(), self.folder());
@@ -182,6 +187,7 @@ impl Container {
             .map_err(status_error("container"));
         drop(shim);
         if deleted.is_ok() {
+            self.hang_watch().clear();
             let group = oci::control_group(&self.task, &self.id);
             if run_blocking(move || cgroup::clear(&group)).await? {
                 tracing::info!(container = %self.id, "killed a process that containerd had left behind");

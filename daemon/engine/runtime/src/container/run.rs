@@ -12,6 +12,7 @@ use exec::Error;
 use fsutil::threads::run_blocking;
 use model::log::Source;
 use std::sync::Arc;
+use tonic::Status;
 
 impl Container {
     /// Reads its output into its log.
@@ -89,16 +90,20 @@ impl Container {
                 let _held = (held, shim);
                 tasks.create(request).await.map(drop)
             };
-            self.engine.creations.request(&self.id, create).await?;
+            let watch = self.hang_watch();
+            watch
+                .during(self.engine.creations.request(&self.id, create))
+                .await?;
             self.oom_score().correct(None).await;
             if let Err(error) = self.publish_start().await {
                 tracing::debug!(%error, "publishing the events of a start failed");
             }
-            self.engine.client.start(&self.id, "").await
+            watch.during(self.engine.client.start(&self.id, "")).await
         }
         .await;
         run_blocking(move || drop(subpaths)).await?;
         if let Err(status) = started {
+            let status = Status::new(status.code(), self.redactor().await.redact(status.message()));
             if let Err(error) = self.clean_up().await {
                 tracing::debug!(%error, "cleaning up after a failed start failed");
             }

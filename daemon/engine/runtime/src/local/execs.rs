@@ -5,7 +5,7 @@ use super::{exec_process, exec_session};
 use crate::container::Container;
 use crate::errors::shell_exit_code;
 use crate::exec_store::Exec;
-use crate::probe::{self, Answer};
+use crate::probe::Answer;
 use async_trait::async_trait;
 use exec::local::{Execs, LocalEvents as _, Session};
 use model::errdefs::Error;
@@ -27,9 +27,9 @@ impl Local {
         limit: Duration,
     ) -> Result<(), String> {
         let args = ["/bin/sh", "-c", line].map(str::to_owned);
-        let folder = self.engine.run_folder(&container.id);
-        let score = Container::from_local(&self.engine, container).oom_score();
-        let answer = probe::run(&self.engine.client, &container.id, score, &folder, &args, limit).await;
+        let answer = Container::from_local(&self.engine, container)
+            .probe(&args, limit)
+            .await;
         match answer.map_err(|error| error.to_string())? {
             Answer { code: Some(0), .. } => Ok(()),
             Answer {
@@ -97,7 +97,10 @@ impl Execs for Local {
         let local = self.clone();
         // It is started also if its client goes away meanwhile: see `probe::run`.
         let starting = tokio::spawn(async move {
-            let started = exec_session::start(&local, exec.clone(), size).await;
+            let watch = Container::from_local(&local.engine, &exec.container).hang_watch();
+            let started = watch
+                .during(exec_session::start(&local, exec.clone(), size))
+                .await;
             started.inspect_err(|error| exec.end(shell_exit_code(error.reason()).unwrap_or(126)))
         });
         let started = starting.await;

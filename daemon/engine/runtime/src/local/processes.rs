@@ -1,6 +1,7 @@
 //! The processes of a container: `docker start`, `stop`, `wait`, `logs`, `attach`, `top` and `stats`.
 
 use super::{Local, stats, top};
+use crate::container::Container;
 use crate::errors::not_running;
 use crate::locks::ContainerLock;
 use crate::oci;
@@ -128,7 +129,7 @@ impl ContainerProcesses for Local {
         let answer = self.engine.client.tasks().list_pids(request).await;
         let processes = answer.map_err(not_running(id))?.into_inner().processes;
         let pids: BTreeSet<u32> = processes.iter().map(|process| process.pid).collect();
-        let shown = match args.trim() {
+        let mut shown = match args.trim() {
             "" | "-ef" => {
                 tokio::task::spawn_blocking(move || top::from_proc(Path::new("/"), &pids, Timestamp::now()))
                     .await
@@ -136,6 +137,10 @@ impl ContainerProcesses for Local {
             }
             args => top::from_ps(args, &pids).await?,
         };
+        let secrets = Container::from_local(&self.engine, container).redactor().await;
+        for cell in shown.rows.iter_mut().flatten() {
+            *cell = secrets.redact(cell);
+        }
         self.publish_event(container, "top", &[]);
         Ok(shown)
     }

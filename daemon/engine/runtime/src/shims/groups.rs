@@ -3,13 +3,28 @@
 //! A shim's end kills all its containers, and a shim that waits for one container answers for none. So a container shares a shim only
 //! if such a loss costs no more than a restart, and if the container is unlikely to make the shim wait.
 
+use crate::exit_status::ExitStatus;
 use model::{RestartCondition, RestartName, ServiceId, Task};
 use serde::{Deserialize, Serialize};
+use std::path::Path;
+use std::time::Duration;
 
 /// The shared shims of a board. Each takes about 4 MB.
 pub(super) const GROUPS: usize = 3;
 /// A tenth of a processor. The runtime starts a process within the container's limit, and the shim waits for the runtime.
 const MIN_NANO_CPUS: i64 = 100_000_000;
+/// These are on the board's own card or in memory.
+const SYSTEM_FOLDERS: [&str; 8] = [
+    "/etc",
+    "/usr",
+    "/lib",
+    "/dev",
+    "/proc",
+    "/sys",
+    "/run/docker.sock",
+    "/var/run/docker.sock",
+];
+const QUICK_FAILURE: Duration = Duration::from_secs(60);
 
 /// A container in a shared shim.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +36,7 @@ pub(super) struct Member {
 
 /// True if a task's container may share a shim. `has_volumes` includes the volumes that only its image asks for.
 pub(super) fn may_share(task: &Task, has_volumes: bool) -> bool {
-    is_restarted(task) && !has_volumes && !writes_to_board(task) && !is_throttled(task)
+    is_restarted(task) && !has_volumes && !depends_on_folders(task) && !is_throttled(task)
 }
 
 fn is_restarted(task: &Task) -> bool {
@@ -32,10 +47,25 @@ fn is_restarted(task: &Task) -> bool {
     !task.is_job() && policy.and_then(|policy| policy.condition) != Some(RestartCondition::None)
 }
 
-fn writes_to_board(task: &Task) -> bool {
+/// True if a container writes to a folder of the board, or reads a folder that may be on a server or on a disk that is pulled.
+fn depends_on_folders(task: &Task) -> bool {
+    let is_of_system = |source: &str| {
+        !source.contains("..")
+            && SYSTEM_FOLDERS
+                .iter()
+                .any(|folder| Path::new(source).starts_with(folder))
+    };
     let containers = task.spec.container_spec.iter();
-    let mut mounts = containers.flat_map(|container| container.mounts.iter().flatten());
-    mounts.any(|mount| mount.kind.as_deref() == Some("bind") && mount.read_only != Some(true))
+    let mounts = containers.flat_map(|container| container.mounts.iter().flatten());
+    let mut binds = mounts.filter(|mount| mount.kind.as_deref() == Some("bind"));
+    binds.any(|mount| mount.read_only != Some(true) || !mount.source.as_deref().is_some_and(is_of_system))
+}
+
+/// True if a container's end may have left state in its shim, so that its successor needs a shim of its own. containerd's shim keeps the
+/// count of OOM kills by container id, and may leak an inotify instance for a program that fails at once.
+pub(super) fn leaves_state(ended: &ExitStatus) -> bool {
+    let has_failed = ![0, 128 + 9, 128 + 15].contains(&ended.exit_code);
+    ended.out_of_memory || has_failed && ended.lasted() < QUICK_FAILURE
 }
 
 fn is_throttled(task: &Task) -> bool {
@@ -79,11 +109,15 @@ mod tests {
     #[test]
     fn only_containers_that_lose_nothing_by_a_restart_share() {
         let mount = |mount| json!({ "Spec": { "ContainerSpec": { "Mounts": [mount] } } });
+        let read_only = |source: &str| mount(json!({ "Type": "bind", "Source": source, "ReadOnly": true }));
         let limit = |nano: i64| json!({ "Spec": { "Resources": { "Limits": { "NanoCPUs": nano } } } });
         for (task, shares) in [
             (json!({}), true),
             (mount(json!({ "Type": "tmpfs" })), true),
-            (mount(json!({ "Type": "bind", "ReadOnly": true })), true),
+            (read_only("/etc/localtime"), true),
+            (read_only("/mnt/nas"), false),
+            (read_only("/etc/../mnt/nas"), false),
+            (read_only("/"), false),
             (mount(json!({ "Type": "bind" })), false),
             (
                 json!({ "Spec": { "RestartPolicy": { "Condition": "none" } } }),

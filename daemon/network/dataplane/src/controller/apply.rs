@@ -54,6 +54,15 @@ impl BoardNetwork {
         self.filter().await
     }
 
+    /// Takes the cluster's floating address.
+    pub(super) async fn set_floating(&mut self, address: Option<Ipv4Addr>) -> Result<(), Error> {
+        let before = std::mem::replace(&mut self.desired.floating, address);
+        if before == address || self.desired.network_map().board_ports.is_empty() {
+            return Ok(());
+        }
+        self.filter().await
+    }
+
     /// True if the kernel can be assumed to have what was applied last.
     fn is_trusted(&self) -> bool {
         let mut attachments = self.desired.attachments().iter();

@@ -82,6 +82,7 @@ impl BoardNetwork {
                 | Request::Retain { .. }
                 | Request::Vacate { .. }
                 | Request::SetProxy { .. }
+                | Request::SetFloating { .. }
                 | Request::SetPathMtu { .. }
                 | Request::Close { .. } => {}
             }

@@ -54,6 +54,13 @@ pub enum Request {
         /// The result.
         reply: Done,
     },
+    /// Pass calls to the floating address on.
+    SetFloating {
+        /// The address.
+        address: Option<Ipv4Addr>,
+        /// The result.
+        reply: Done,
+    },
     /// Limit the size of packets to another board.
     SetPathMtu {
         /// The board's address.
@@ -91,6 +98,7 @@ impl Request {
             Request::Apply { .. }
             | Request::ReconcileLan { .. }
             | Request::SetProxy { .. }
+            | Request::SetFloating { .. }
             | Request::SetPathMtu { .. }
             | Request::Retain { .. }
             | Request::Vacate { .. }
@@ -118,6 +126,7 @@ impl Request {
             Request::Apply { reply, .. } => drop(reply.send(result.map(|()| Vec::new()))),
             Request::Detach { reply, .. }
             | Request::SetProxy { reply, .. }
+            | Request::SetFloating { reply, .. }
             | Request::SetPathMtu { reply, .. }
             | Request::Retain { reply, .. }
             | Request::Vacate { reply }

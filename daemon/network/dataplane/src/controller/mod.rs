@@ -176,6 +176,14 @@ impl Network {
         self.ask(|reply| Request::SetProxy { ports, reply }).await?
     }
 
+    /// Names the floating address, at which other boards' ports in mode `host` are to answer.
+    ///
+    /// # Errors
+    /// If the packet filter can't be changed.
+    pub async fn set_floating(&self, address: Option<Ipv4Addr>) -> Result<(), Error> {
+        self.ask(|reply| Request::SetFloating { address, reply }).await?
+    }
+
     /// The board's public key for encrypted networks, as of now; none if its kernel has no WireGuard.
     ///
     /// # Errors

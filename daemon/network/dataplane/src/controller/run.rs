@@ -65,6 +65,9 @@ impl BoardNetwork {
                     Some(Request::SetProxy { ports, reply }) => {
                         let _ = reply.send(self.set_proxy(ports).await);
                     }
+                    Some(Request::SetFloating { address, reply }) => {
+                        let _ = reply.send(self.set_floating(address).await);
+                    }
                     Some(Request::SetPathMtu { to, mtu, reply }) => {
                         let result = self.set_path_mtu(to, mtu).await;
                         // Before the reply: the caller's next measurement starts from the new MTU.

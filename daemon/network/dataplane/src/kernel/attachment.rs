@@ -185,6 +185,7 @@ fn set_sysctls(bridge_link: &str, ipv6: bool) -> Result<(), Error> {
         let path = Path::new("/proc/sys/net").join(switch);
         std::fs::write(&path, value).map_err(Error::kernel("writing", path.display()))?;
     }
+    super::conntrack::keep_half_closed();
     Ok(())
 }
 

@@ -49,7 +49,7 @@ use super::packets::{abort, segment};
 use crate::Error;
 use entry::ConntrackEntry;
 
-pub use limits::raise_limits;
+pub use limits::{keep_half_closed, raise_limits};
 
 /// Connections that are to end, by their servers' addresses.
 #[derive(Debug)]

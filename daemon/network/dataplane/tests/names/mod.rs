@@ -133,6 +133,7 @@ fn network_map(tasks: u8) -> Arc<NetworkMap> {
     Arc::new(NetworkMap {
         number: 1,
         bound_ports: Vec::new(),
+        board_ports: Vec::new(),
         lans: Vec::new(),
         routing: Default::default(),
         key: None,

@@ -154,6 +154,7 @@ impl Boards {
         let mut network_map = NetworkMap {
             number: self.number,
             bound_ports: Vec::new(),
+            board_ports: Vec::new(),
             lans: Vec::new(),
             routing: Default::default(),
             key: self.keys[board],

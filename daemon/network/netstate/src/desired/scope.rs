@@ -19,7 +19,9 @@ impl Scope {
         if before.key != after.key || before.networks.len() != after.networks.len() {
             return Self::Whole;
         }
-        let has_other_ports = before.ports != after.ports || before.bound_ports != after.bound_ports;
+        let has_other_ports = before.ports != after.ports
+            || before.bound_ports != after.bound_ports
+            || before.board_ports != after.board_ports;
         let mut changed = BTreeSet::new();
         for (old, new) in before.networks.iter().zip(&after.networks) {
             if old == new && !(new.ingress && has_other_ports) {

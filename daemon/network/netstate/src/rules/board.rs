@@ -12,7 +12,7 @@ use model::{
 use nftables::{Balance, Family, Rule, Set, Table, TableId, Type, Value, Values};
 
 use super::ranges::{self, add_ranges, jump};
-use super::{NO_TRIES, OF_PROGRAM, add_prompting, between_boards, board_ipv6};
+use super::{NO_TRIES, OF_PROGRAM, add_prompting, between_boards, board_ipv6, floating};
 use crate::{
     desired::DesiredState,
     overlay::bridge_name,
@@ -44,6 +44,7 @@ pub fn board_table(desired: &DesiredState) -> Table {
     add_mesh(&mut table, desired);
     add_bound_ports(&mut table, desired);
     add_ranges(&mut table, desired);
+    floating::add_chain(&mut table, desired);
     for (name, own) in [
         ("own", desired.program_ports()),
         ("own_loopback", desired.loopback_ports()),
@@ -176,7 +177,9 @@ fn add_translations(table: &mut Table, desired: &DesiredState) {
     table.base_chain(
         "leaving",
         "nat hook postrouting priority srcnat",
-        between_boards::leaving(desired),
+        between_boards::leaving(desired)
+            .into_iter()
+            .chain(floating::leaving(desired)),
     );
     table.chain(
         "leaving",
@@ -203,6 +206,7 @@ fn add_lookups(table: &mut Table, desired: &DesiredState) {
         jump(table, "ip daddr != 127.0.0.0/8 ", ranges::BOUND),
         rule("meta l4proto . th dport vmap @mesh"),
         jump(table, "", ranges::MESH),
+        jump(table, "", floating::CHAIN),
         // Last: whoever publishes port 80, or listens at it, has it. A published port without containers is to refuse.
         desired.port_80.filter(|_| desired.proxy.is_none()).map(|port| {
             format!("tcp dport 80 meta l4proto . th dport != @unserved redirect to :{port}").into()
@@ -220,6 +224,7 @@ fn add_lookups(table: &mut Table, desired: &DesiredState) {
         rule("ip daddr 127.0.0.0/8 meta l4proto . th dport @own_loopback accept"),
         rule("meta l4proto . th dport vmap @mesh"),
         jump(table, "", ranges::MESH),
+        jump(table, "", floating::CHAIN),
     ];
     table.chain("published", published.into_iter().flatten());
 }

@@ -151,6 +151,7 @@ fn applied(internal: bool) -> (DesiredState, NetworkMap) {
     let network_map = NetworkMap {
         number: 1,
         bound_ports: Vec::new(),
+        board_ports: Vec::new(),
         lans: Vec::new(),
         routing: Default::default(),
         key: None,

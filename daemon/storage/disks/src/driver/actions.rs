@@ -48,7 +48,7 @@ impl Driver {
 
     /// Changes the disk and its record, so that the next look mounts it.
     async fn write(&mut self, action: &DiskAction) -> Result<(), String> {
-        let cluster = self.shared.cluster.borrow().clone();
+        let cluster = self.shared.cluster.borrow().id.clone();
         if *action != DiskAction::Use && self.mounted.is_none() {
             format::check_programs()?;
         }

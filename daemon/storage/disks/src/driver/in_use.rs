@@ -166,7 +166,7 @@ impl Driver {
 
     /// Marks the disk anew if its board is in another cluster now, as after a restore. The other boards would take it for a stranger's.
     async fn follow_cluster(&mut self, name: &str) {
-        let cluster = self.shared.cluster.borrow().clone();
+        let cluster = self.shared.cluster.borrow().id.clone();
         if cluster.is_empty() || std::mem::replace(&mut self.marked_for, cluster.clone()) == cluster {
             return;
         }

@@ -41,6 +41,13 @@ impl Health {
         self.in_effect().iter().map(kind).collect()
     }
 
+    /// True if one of these boards has a fault that no connection outlives.
+    pub fn ends_connections(&self, boards: [usize; 2]) -> bool {
+        let ends =
+            |event: &Event| event.kind.ends_connections() && boards.iter().any(|board| event.hits(*board));
+        self.in_effect().iter().any(|fault| ends(&fault.event))
+    }
+
     fn in_effect(&self) -> MutexGuard<'_, Vec<Fault>> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|fault| fault.ended.is_none_or(|ended| ended.elapsed() <= RECOVERY));

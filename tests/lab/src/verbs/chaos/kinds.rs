@@ -81,6 +81,8 @@ pub enum Kind {
     LargeObjects,
     /// Other programs take a board's processors
     Busy,
+    /// A cable is away for up to five seconds
+    Hiccup,
 }
 
 /// The part of a board that a fault may silence.
@@ -114,6 +116,7 @@ impl Kind {
             Kind::Clock => "clock wrong",
             Kind::SwapCards => "has the next board's card, and that one its",
             Kind::LargeObjects => "large objects made by way of it",
+            Kind::Hiccup => "cable away for a moment",
             Kind::Busy => "processors busy",
         }
     }
@@ -126,6 +129,7 @@ impl Kind {
             // A power cut ends this fault.
             Kind::DiskReadOnly => Outage::Network,
             Kind::Cut
+            | Kind::Hiccup
             | Kind::LoseSent
             | Kind::LoseReceived
             | Kind::Power
@@ -134,6 +138,11 @@ impl Kind {
             | Kind::Address
             | Kind::AddressAll => Outage::Network,
         }
+    }
+
+    /// True if connections by a board can't outlive it: the board loses its kernel's state, or its address.
+    pub fn ends_connections(self) -> bool {
+        matches!(self, Kind::Power | Kind::DiskReadOnly | Kind::Address) || self.is_everywhere()
     }
 
     /// True if it happens to more than one board: other faults end before it begins.
@@ -163,7 +172,7 @@ pub fn begin(lab: &Lab, event: &Event) -> Result<()> {
         Kind::Kill => board.kill(),
         Kind::Stop => board.stop(),
         Kind::Hang => hang::begin(board),
-        Kind::Cut => board.cut(),
+        Kind::Cut | Kind::Hiccup => board.cut(),
         Kind::LoseSent => one_way::begin(board, one_way::Way::Sent),
         Kind::LoseReceived => one_way::begin(board, one_way::Way::Received),
         Kind::Power => board.power_off(),
@@ -195,7 +204,7 @@ pub fn end(lab: &Lab, event: &Event) -> Result<()> {
             hang::end(board);
             Ok(())
         }
-        Kind::Cut => board.heal(),
+        Kind::Cut | Kind::Hiccup => board.heal(),
         Kind::LoseSent | Kind::LoseReceived => one_way::end(board),
         Kind::PowerAll => lab.start_all(),
         Kind::DiskFull => board.free_card(),

@@ -8,10 +8,12 @@ use crate::verbs::random::{below, draw};
 /// The fault of a step.
 pub fn event(seed: u64, step: u64, kinds: &[Kind], boards: usize) -> Event {
     let draw = |what| draw(&[seed, step, what]);
+    let kind = kinds[below(draw(0), kinds.len())];
+    let longer = if kind == Kind::Hiccup { 4000 } else { 14_000 };
     Event {
-        kind: kinds[below(draw(0), kinds.len())],
+        kind,
         board: below(draw(1), boards) + 1,
-        lasts: Duration::from_millis(1000 + draw(2) % 14_000),
+        lasts: Duration::from_millis(1000 + draw(2) % longer),
         next: Duration::from_millis(3000 + draw(3) % 12_000),
         random: draw(4),
     }

@@ -124,7 +124,7 @@ const RELEASE_BUILD: Part = Part {
 };
 
 /// The parts that `--all` adds, in their order.
-pub const SECOND_TIER: [&Part; 28] = [
+pub const SECOND_TIER: [&Part; 29] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
@@ -145,6 +145,23 @@ pub const SECOND_TIER: [&Part; 28] = [
             "tests/e2e/tests/routed",
         ]],
         work: Work::Clusters("package(bramble-e2e) and test(/^(addresses|discovery|routed)::/)"),
+    },
+    &Part {
+        name: "e2e-guards",
+        covers: "Hiccups, half-closed connections and hangs; the floating address without a manager; where secrets, keys and trust go",
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/api/server/src/roles.rs",
+            "daemon/clients/web/src/access.rs",
+            "daemon/cluster/agent",
+            "daemon/cluster/manager/src/dispatcher",
+            "daemon/engine/runtime",
+            "daemon/network",
+            "daemon/storage/disks",
+            "tests/e2e/tests/hiccups",
+            "tests/e2e/tests/trust",
+        ]],
+        work: Work::Clusters("package(bramble-e2e) and test(/^(hiccups|trust)::/)"),
     },
     &Part {
         name: "e2e-backups",

@@ -4,7 +4,7 @@ use crate::Error;
 use crate::roles::Client;
 use crate::state::ApiState;
 use model::{AccessRole, ContainerSpec, Labels, Protocol, SecretId, ServiceSpec};
-use spec::{CONFINED, ReservedVolume, is_confined, is_privileged};
+use spec::{CONFINED, LabelOptions, ReservedVolume, is_confined, is_privileged};
 
 /// Checks a spec that a client sends, and sets its mark. `old`: the spec that it replaces.
 pub(crate) async fn admit(
@@ -17,6 +17,7 @@ pub(crate) async fn admit(
     if client.role == AccessRole::Admin {
         return Ok(());
     }
+    check_reach(client, spec, old)?;
     check_access(state, client, spec).await?;
     match old.is_none_or(|old| redefines(old, spec)) {
         true => check_volumes(state, spec).await,
@@ -34,12 +35,25 @@ pub(crate) async fn admit_rollback(
     if client.role == AccessRole::Admin {
         return Ok(());
     }
+    check_reach(client, previous, Some(current))?;
     check_access(state, client, previous).await?;
     // The role may undo its own change, but must not bring back a volume that an administrator has taken away.
     match !is_confined(&current.labels) && redefines(current, previous) {
         true => check_volumes(state, previous).await,
         false => Ok(()),
     }
+}
+
+/// Refuses to open a service to the internet. The role may change a service that an administrator has opened.
+fn check_reach(client: &Client, spec: &ServiceSpec, old: Option<&ServiceSpec>) -> Result<(), Error> {
+    let is_public = |spec: &ServiceSpec| !LabelOptions::checked(&spec.labels).reach.is_lan();
+    if is_public(spec) && !old.is_some_and(is_public) {
+        return Err(Error::Forbidden(format!(
+            "access denied: bramble.reach=internet opens a service to the internet. That needs the role admin, and you have the role {}",
+            client.role
+        )));
+    }
+    Ok(())
 }
 
 /// Sets the mark by the role and the stored spec alone. Scaling or restarting a service leaves the mark as it is, whoever asks.

@@ -4,15 +4,15 @@ use imbl::OrdMap;
 use model::network_map::{Endpoint, MeshPort, NetworkService};
 use model::route::Route;
 use model::{
-    EndpointMode, NetworkId, Node, NodeId, PortConfig, Service, ServiceId, Task, TaskId, TaskState,
-    TaskStatus, WireguardKey,
+    EndpointMode, NetworkId, Node, NodeId, PortConfig, PortSpan, PublishMode, Service, ServiceId, Task,
+    TaskId, TaskState, TaskStatus, WireguardKey,
 };
 use plan::NodeReport;
 use spec::template::{TemplateBoard, fields, render};
 use state::View;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::Ipv4Addr;
 
 /// In bytes; the kernel takes no longer one.
 const MAX_HOSTNAME: usize = 64;
@@ -41,8 +41,24 @@ pub(super) struct Place {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Attached {
     pub endpoint: Endpoint,
-    /// True if its board can't be reached. Other nodes then lack the endpoint, so that connections to it are reset, not left to hang.
-    pub is_lost: bool,
+    pub for_others: Sight,
+}
+
+/// How other nodes see an endpoint.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Sight {
+    AsItIs,
+    /// Its board is silent, so it takes no new connections. The open ones wait, as the board may return.
+    Suspected(Box<Endpoint>),
+    /// Its board is silent, and the task was replaced or removed. Connections to it are reset.
+    Gone,
+}
+
+/// The ports in mode `host` that a running task answers at.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Hosted {
+    pub node: NodeId,
+    pub spans: Vec<PortSpan>,
 }
 
 /// A port of the mesh, and the one address that it is published at.
@@ -58,12 +74,7 @@ impl Inputs {
         let Some(node) = self.view.node(id) else {
             return BTreeMap::new();
         };
-        let seen = self.nodes.get(id).and_then(|report| report.addr.as_deref());
-        let known = seen.or(node.status.addr.as_deref());
-        let underlay = match known.and_then(|addr| addr.parse().ok()) {
-            Some(IpAddr::V4(address)) => Some(address),
-            _ => None,
-        };
+        let underlay = self.underlay(node);
         let place = |address: &Ipv4Addr| Place {
             address: *address,
             underlay,
@@ -98,10 +109,36 @@ impl Inputs {
                     false => Vec::new(),
                 },
             };
-            let is_lost = self.is_unreachable(node);
-            Some((held.network.id.clone(), Attached { endpoint, is_lost }))
+            let for_others = match self.is_unreachable(node) {
+                false => Sight::AsItIs,
+                true if task.desired_state > TaskState::Complete => Sight::Gone,
+                true => Sight::Suspected(Box::new(Endpoint {
+                    accepts_connections: false,
+                    ..endpoint.clone()
+                })),
+            };
+            Some((held.network.id.clone(), Attached { endpoint, for_others }))
         });
         attached.collect()
+    }
+
+    /// A task's ports in mode `host`, while it takes connections there.
+    pub fn hosted(&self, id: &TaskId) -> Option<Hosted> {
+        let task = self.view.task(id).filter(|task| has_host_ports(task))?;
+        let (node, status) = (task.node_id.clone()?, self.status(task));
+        let ports = status
+            .port_status
+            .iter()
+            .flat_map(|status| status.ports.iter().flatten());
+        let spans = ports.filter_map(PortConfig::published_span).collect();
+        let serves = runs(status) && task.desired_state <= TaskState::Complete && !self.is_unreachable(&node);
+        serves.then_some(Hosted { node, spans })
+    }
+
+    /// A node's address on the LAN.
+    pub fn underlay(&self, node: &Node) -> Option<Ipv4Addr> {
+        let seen = self.nodes.get(&node.id).and_then(|report| report.addr.as_deref());
+        seen.or(node.status.addr.as_deref())?.parse().ok()
     }
 
     /// A service in its networks.
@@ -188,6 +225,11 @@ fn target(made: &[PortConfig], port: &MeshPort) -> Option<u16> {
             .then_some(port.target)
     };
     made.iter().find_map(by_number).or_else(by_target)
+}
+
+pub(super) fn has_host_ports(task: &Task) -> bool {
+    let mut ports = task.origin.ports.iter();
+    ports.any(|port| port.publish_mode == Some(PublishMode::Host))
 }
 
 /// After a power cut a task is Running without a process, until its container is made anew and well.

@@ -1,12 +1,14 @@
 //! The members of all networks, the mesh's ports and the routes, kept up to date by the differences of the store and the reports. Pure.
 
-use super::entries::{Attached, Inputs, Place, PublishedPort};
+use super::entries::{Attached, Hosted, Inputs, Place, PublishedPort, has_host_ports};
 use crate::dispatcher::feed::Concerned;
 use imbl::OrdMap;
 use model::https::Certificate;
-use model::network_map::{BoundPort, MeshPort, NetworkService};
+use model::network_map::{BoardPort, BoundPort, MeshPort, NetworkService};
 use model::route::{Https, Route, Routing};
-use model::{Network, NetworkId, Node, NodeId, NodeState, Protocol, Service, ServiceId, Task, TaskId};
+use model::{
+    FloatingSetting, Network, NetworkId, Node, NodeId, NodeState, Protocol, Service, ServiceId, Task, TaskId,
+};
 use plan::Reports;
 use state::{Kind as _, View, changed};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +22,9 @@ pub(in crate::dispatcher) struct Topology {
     /// Of services that hold any.
     published: OrdMap<ServiceId, Arc<Vec<PublishedPort>>>,
     pub(super) ports: Arc<Ports>,
+    /// Of tasks that have any.
+    hosted: OrdMap<TaskId, Arc<Hosted>>,
+    pub(super) board_ports: Arc<Vec<BoardPort>>,
     /// Of services that have any.
     routes: OrdMap<ServiceId, Arc<Vec<Route>>>,
     pub(super) routing: Arc<Routing>,
@@ -85,6 +90,10 @@ impl Topology {
         }
         for id in &stale.tasks {
             next.replace(id, old.endpoints(id), new.endpoints(id), |all| &mut all.endpoints);
+            match new.hosted(id) {
+                Some(hosted) => next.hosted.insert(id.clone(), Arc::new(hosted)),
+                None => next.hosted.remove(id),
+            };
         }
         for id in &stale.services {
             next.replace(id, old.names(id), new.names(id), |all| &mut all.services);
@@ -116,8 +125,34 @@ impl Topology {
         if !Node::table(view).ptr_eq(Node::table(&old.view)) {
             next.full_packets = view.nodes().all(|node| accepts_full_packets(node));
         }
+        if next.hosted != self.hosted || !stale.nodes.is_empty() || view.cluster() != old.view.cluster() {
+            next.board_ports = Arc::new(next.list_board_ports(&new));
+        }
         next.inputs = new;
         next
+    }
+
+    /// One board for each port in mode `host`. Only the holder of a floating address has a use for them.
+    fn list_board_ports(&self, inputs: &Inputs) -> Vec<BoardPort> {
+        let cluster = inputs.view.cluster();
+        let is_used = cluster.is_some_and(|cluster| FloatingSetting::of(&cluster.spec).is_some());
+        let mut boards = BTreeMap::new();
+        for hosted in self.hosted.values().take_while(|_| is_used) {
+            if let Some(board) = inputs
+                .view
+                .node(&hosted.node)
+                .and_then(|node| inputs.underlay(node))
+            {
+                boards.extend(hosted.spans.iter().map(|span| (*span, board)));
+            }
+        }
+        let port = |(span, board): (model::PortSpan, _)| BoardPort {
+            protocol: span.protocol,
+            first: span.first,
+            last: span.last,
+            board,
+        };
+        boards.into_iter().map(port).collect()
     }
 
     /// Replaces the entries of one object in its networks.
@@ -147,7 +182,10 @@ impl Topology {
     /// The nodes whose maps may differ from those at an earlier moment.
     pub fn concerned_since(&self, before: &Self) -> Concerned {
         if self.ports != before.ports
+            || self.board_ports != before.board_ports
             || self.routing != before.routing
+            // The cluster decides which workers are trusted with keys.
+            || !self.routing.is_empty() && self.view().cluster() != before.view().cluster()
             || self.full_packets != before.full_packets
         {
             return Concerned::All;
@@ -224,7 +262,10 @@ impl Stale {
         let reported = changed(&old.statuses, &new.statuses).filter_map(|(id, ..)| view.task(id));
         for task in stored.chain(reported) {
             let is_standalone = |service: &Arc<Service>| service.standalone.is_some();
-            if !task.held().is_empty() || view.service(&task.service_id).is_some_and(is_standalone) {
+            if !task.held().is_empty()
+                || has_host_ports(task)
+                || view.service(&task.service_id).is_some_and(is_standalone)
+            {
                 stale.tasks.insert(task.id.clone());
                 stale.services.insert(task.service_id.clone());
             }

@@ -1,4 +1,4 @@
-//! The number of connections that the kernel tracks at the same time: it drops the packets of further ones.
+//! How many connections the kernel tracks, and for how long: it drops the packets of the others.
 
 use std::path::Path;
 
@@ -10,16 +10,26 @@ const FOLDER: &str = "/proc/sys/net/netfilter";
 /// after its end, so sixty calls a second to a published port reach that. All of these would take some 25 MB of memory.
 const LEAST: [(&str, u32); 2] = [("nf_conntrack_buckets", 16_384), ("nf_conntrack_max", 65_536)];
 
+/// A connection that one side has closed is tracked as long as a quiet one: five days, not a minute. Each namespace has its own setting.
+const HALF_CLOSED: (&str, u32) = ("nf_conntrack_tcp_timeout_close_wait", 432_000);
+
 /// Raises the limits of the board where they are lower. There are none before the first packet filter that asks for connections.
 ///
 /// # Errors
 /// [`Error::Kernel`] if the kernel refuses it, as in a network namespace other than the machine's own.
 pub async fn raise_limits() -> Result<(), Error> {
-    raise_limits_in(Path::new(FOLDER)).await
+    raise_limits_in(Path::new(FOLDER), &[HALF_CLOSED]).await?;
+    raise_limits_in(Path::new(FOLDER), &LEAST).await
 }
 
-async fn raise_limits_in(folder: &Path) -> Result<(), Error> {
-    for (name, least) in LEAST {
+/// Sets the time for half-closed connections in the calling thread's namespace. A kernel that tracks no connections has no such setting.
+pub fn keep_half_closed() {
+    let (name, seconds) = HALF_CLOSED;
+    let _ = std::fs::write(Path::new(FOLDER).join(name), seconds.to_string());
+}
+
+async fn raise_limits_in(folder: &Path, limits: &[(&str, u32)]) -> Result<(), Error> {
+    for &(name, least) in limits {
         let path = folder.join(name);
         let found = tokio::fs::read_to_string(&path).await;
         let found = found.map_err(Error::kernel("reading", path.display()))?;
@@ -41,11 +51,11 @@ mod tests {
         let [buckets, connections] = LEAST.map(|(name, _)| folder.path().join(name));
         std::fs::write(&buckets, "7680\n").unwrap();
         std::fs::write(&connections, "262144\n").unwrap();
-        raise_limits_in(folder.path()).await.unwrap();
+        raise_limits_in(folder.path(), &LEAST).await.unwrap();
         assert_eq!(std::fs::read_to_string(&buckets).unwrap(), "16384");
         assert_eq!(std::fs::read_to_string(&connections).unwrap(), "262144\n");
         std::fs::write(&connections, "7680\n").unwrap();
-        raise_limits_in(folder.path()).await.unwrap();
+        raise_limits_in(folder.path(), &LEAST).await.unwrap();
         assert_eq!(std::fs::read_to_string(&connections).unwrap(), "65536");
     }
 }
