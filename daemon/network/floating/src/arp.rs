@@ -53,6 +53,13 @@ impl Arp {
         SockRef::from(&self.socket).send(&request(self.mac, address, address))
     }
 
+    /// Sends an announcement to this board's own MAC address. The switch learns the sender's port from the frame, and passes it on to nobody.
+    pub fn remind_switch(&self, address: Ipv4Addr) -> io::Result<usize> {
+        let mut frame = request(self.mac, address, address);
+        frame.splice(..self.mac.0.len(), self.mac.0);
+        SockRef::from(&self.socket).send(&frame)
+    }
+
     /// The sender of the next packet, unless that is malformed.
     pub async fn receive(&self) -> Option<(Mac, Ipv4Addr)> {
         let mut frame = [0; FRAME];

@@ -321,6 +321,10 @@ impl<'a> Participant<'a> {
                 self.take_own_mac(address).await;
             }
             self.interface.add(address, LIFETIME).await?;
+            // A late frame of the last holder may have drawn the cluster's MAC address back to that board's port.
+            if own_mac::fits(&self.link) {
+                let _ = self.arp.remind_switch(address);
+            }
             self.leftover = None;
             if self.added.replace((address, now + RENEW_INTERVAL)).is_none() {
                 tracing::info!(%address, link = self.link.name, "this board holds the floating address");
