@@ -153,6 +153,7 @@ impl Chaos {
             all: Vec::new(),
         };
         let outcome = self.faults(active, kinds, (&clients, &writers), &mut operator, since);
+        let held = held.stop().inspect(|line| println!("{line}"));
         let commands = outcome.is_ok().then(|| operator.finish());
         // First: a program without its data is the worst finding, and ends the faults early.
         let journals = writers.stop()?;
@@ -165,7 +166,8 @@ impl Chaos {
             outcome.table(&seen),
             synced.len() + journals.iter().map(|journal| journal.synced.len()).sum::<usize>()
         );
-        println!("{}\n{}", losses.check()?, held.stop()?);
+        println!("{}", losses.check()?);
+        held?;
         lab::must_become("all that was promised", TIMEOUT, || {
             let broken = ledger.broken(&client::found(lab.board(1))?);
             ensure!(broken.is_empty(), "{}", broken.join("\n  "));

@@ -14,6 +14,8 @@ use super::{
 };
 use crate::verbs::random::{below, draw};
 
+/// For one backup of all volumes that a long run collects.
+const BACKUP_TIME: Duration = Duration::from_secs(30);
 /// Begins the names of restored volumes.
 const RESTORED: &str = "restored";
 
@@ -117,9 +119,15 @@ impl<'a> Operator<'a> {
 
     /// Waits for all commands, and returns the table of results.
     pub fn finish(&mut self) -> Result<String> {
+        // Faults keep interrupting backups, so several may be left, and a board works on one at a time.
+        let backups = self
+            .commands
+            .iter()
+            .filter(|(action, _)| matches!(action, Action::Backup));
+        let limit = TIMEOUT + BACKUP_TIME * u32::try_from(backups.count())?;
         for (action, running) in &mut self.commands {
             let what = format!("the end of a command ({action:?})");
-            let ended = self.lab.wait_for(&what, TIMEOUT, || running.ended());
+            let ended = self.lab.wait_for(&what, limit, || running.ended());
             let code = ended.with_context(|| running.said())?;
             if code != 0 {
                 let said = running.said();
