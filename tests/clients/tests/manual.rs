@@ -1,6 +1,7 @@
 //! The commands in the manual work.
 //!
-//! All `sh` blocks of the guides and the reference run on one cluster, in the order of the manual's index. A comment before a block changes that:
+//! All `sh` blocks of the guides and the reference run on one cluster, in the order of the manual's index; the tutorial has a
+//! new cluster of its own. A comment before a block changes that:
 //!
 //! | comment | the block |
 //! |---|---|
@@ -9,7 +10,8 @@
 
 mod options;
 
-use std::{fs, os::unix::fs::symlink, path::PathBuf, time::Duration};
+use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::{fs, net::TcpListener, os::unix::fs::symlink, path::PathBuf, thread, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use bramble_clients::{
@@ -24,17 +26,42 @@ use options::OptionChecker;
 const LAST_PAGE: &str = "guide/access";
 /// Boards of the lab share this machine's disks, so a forgotten marker must not run `mkfs` or `reboot`.
 const RUNNABLE: [&str; 4] = ["docker", "bramble", "curl", "tar"];
+/// The tutorial's server for alerts, on the lab's switch.
+const NTFY: &str = "10.9.0.1:8080";
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
 fn commands_in_the_manual_work() -> Result<()> {
-    let items = read_manual()?;
-    let lab = Lab::up("manual", 3)?;
-    let terminal = Terminal::new(&lab)?;
+    let items = read_pages(guides_and_reference()?)?;
+    type_all(&Terminal::new(&Lab::up("manual", 3)?)?, &items)
+}
 
-    let mut checker = OptionChecker::new(&terminal);
+#[test]
+fn the_tutorial_ends_with_a_restored_page_and_an_alert() -> Result<()> {
+    let items = read_pages(vec!["tutorial.md".to_owned()])?;
+    let lab = Lab::up("tutorial", 3)?;
+    let ntfy = lab.on_switch(|| Ok(TcpListener::bind(NTFY)?))?;
+    // `tests/e2e/tests/alerts.rs` has the real server.
+    let received = thread::spawn(move || {
+        let mut request = BufReader::new(ntfy.accept()?.0);
+        let mut line = String::new();
+        request.read_line(&mut line)?;
+        request
+            .get_mut()
+            .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")?;
+        io::copy(&mut request, &mut io::sink()).map(|_| line)
+    });
+    type_all(&Terminal::new(&lab)?, &items)?;
+    let line = received.join().ok().context("the server panicked")??;
+    ensure!(line.starts_with("POST /LONG-TOPIC?"), "{line}");
+    Ok(())
+}
+
+/// Checks all commands, and then runs those that are to run.
+fn type_all(terminal: &Terminal<'_>, items: &[(String, Item)]) -> Result<()> {
+    let mut checker = OptionChecker::new(terminal);
     let mut mistakes = Vec::new();
-    for (page, item) in &items {
+    for (page, item) in items {
         let checked = match item {
             Item::Run(line) => terminal.ensure_runnable(line),
             Item::Check(line) => checker.check(line),
@@ -51,7 +78,7 @@ fn commands_in_the_manual_work() -> Result<()> {
     }
     ensure!(terminal.ensure_runnable("docker info | sort").is_err());
 
-    for (page, item) in &items {
+    for (page, item) in items {
         match item {
             Item::Run(line) => {
                 println!("{page}: {line}");
@@ -64,13 +91,20 @@ fn commands_in_the_manual_work() -> Result<()> {
     Ok(())
 }
 
-/// The items of all guides and reference pages, each with the name of its page.
-fn read_manual() -> Result<Vec<(String, Item)>> {
-    let read = |page: &str| fs::read_to_string(repository().join("daemon/docs").join(page));
+fn read(page: &str) -> io::Result<String> {
+    fs::read_to_string(repository().join("daemon/docs").join(page))
+}
+
+fn guides_and_reference() -> Result<Vec<String>> {
     let mut pages = manual_page::links(&read("README.md")?);
     pages.retain(|page| page.starts_with("guide/") || page.starts_with("reference/"));
     ensure!(pages.iter().any(|page| page.starts_with(LAST_PAGE)), "{pages:?}");
     pages.sort_by_key(|page| page.starts_with(LAST_PAGE));
+    Ok(pages)
+}
+
+/// The items of these pages, each with the name of its page.
+fn read_pages(pages: Vec<String>) -> Result<Vec<(String, Item)>> {
     let mut all = Vec::new();
     for page in pages {
         let items = manual_page::items(&read(&page)?).with_context(|| page.clone())?;
@@ -105,6 +139,8 @@ impl<'a> Terminal<'a> {
     fn adapt(&self, text: &str) -> String {
         text.replace("ssh root@home-1.local ", "")
             .replace("home-", "board-")
+            .replace("https://ntfy.sh", &format!("http://{NTFY}"))
+            .replace("/var/lib/bramble/disks/disk-3f2a9c1b", "/mnt/usb")
             .replace("/mnt/usb", &self.folder.join("usb").to_string_lossy())
             .replace("/run/docker.sock", &self.board.socket().to_string_lossy())
             .replace("nginx:1.27", "nginx:1.10")
