@@ -154,11 +154,13 @@ impl Chaos {
         };
         let outcome = self.faults(active, kinds, (&clients, &writers), &mut operator, since);
         let held = held.stop().inspect(|line| println!("{line}"));
+        // Backups yield to other work, and would starve beside the clients.
+        let ledger = clients.stop();
         let commands = outcome.is_ok().then(|| operator.finish());
         // First: a program without its data is the worst finding, and ends the faults early.
         let journals = writers.stop()?;
         let (outcome, commands) = (outcome?, commands.transpose()?.unwrap_or_default());
-        let (ledger, seen) = (clients.stop()?, watch.stop()?);
+        let (ledger, seen) = (ledger?, watch.stop()?);
         let (acknowledged, unsure) = ledger.counts();
         let synced: Vec<String> = seen.iter().flat_map(|seen| seen.synced.clone()).collect();
         println!(
