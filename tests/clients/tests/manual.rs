@@ -38,7 +38,10 @@ fn commands_in_the_manual_work() -> Result<()> {
 
 #[test]
 fn the_tutorial_ends_with_a_restored_page_and_an_alert() -> Result<()> {
-    let items = read_pages(vec!["tutorial.md".to_owned()])?;
+    // The index begins with the tutorial.
+    let mut pages = manual_page::links(&read("README.md")?);
+    pages.truncate(1);
+    let items = read_pages(pages)?;
     let lab = Lab::up("tutorial", 3)?;
     let ntfy = lab.on_switch(|| Ok(TcpListener::bind(NTFY)?))?;
     // `tests/e2e/tests/alerts.rs` has the real server.
