@@ -55,7 +55,7 @@ impl Manager {
         self.submit_by(request, None).await
     }
 
-    /// The authors of the changes that `view` has, and that were not asked for before.
+    /// Takes the authors of the changes that `view` contains. Each is returned once.
     pub fn take_authors(&self, view: &View) -> Vec<(Key, String)> {
         self.inner.authors.take(view)
     }

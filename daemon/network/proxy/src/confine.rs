@@ -5,7 +5,7 @@ use nix::unistd::{Gid, Uid, chroot, setgroups, setresgid, setresuid};
 use std::io;
 use std::path::Path;
 
-/// The proxy's user and group. The compose loader has the number before.
+/// The proxy's user and group. The compose loader uses 65378.
 const USER: u32 = 65379;
 
 /// Confines this process, which must have one thread. `folder` must be writable, and stays as it is.
