@@ -16,7 +16,7 @@ mod lines;
 mod operations;
 pub mod upkeep;
 
-pub use backend::{ContainersService, ForwardedRequests, ImagesService};
+pub use backend::{ForwardedRequests, ImagesService};
 
 use backend::images_client::ClusterImages;
 use backend::worker::CachedClusterInfo;

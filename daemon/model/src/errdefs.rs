@@ -54,7 +54,7 @@ pub enum Error {
 
 /// Why a request, a task or an update failed, for programs. The names are sent and stored: never change one.
 ///
-/// Earlier releases send no reasons, so a missing reason must lead to the harmless choice.
+/// State that earlier releases stored has no reasons, so a missing reason must lead to the harmless choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reason {
@@ -226,7 +226,7 @@ impl Error {
         let message = body["message"].as_str();
         let reason = match (reason, status, message) {
             (Some(name), ..) => Reason::parse(name),
-            // Docker and 1af505fb send no header. These two messages are fixed parts of Docker's API.
+            // Docker sends no header. These two messages are fixed parts of Docker's API.
             (None, 404, Some(PAGE_NOT_FOUND)) => Some(Reason::UnknownRoute),
             (None, 500, Some(OUT_OF_SEQUENCE)) => Some(Reason::OutOfSequence),
             (None, ..) => None,
@@ -312,7 +312,6 @@ mod tests {
         );
     }
 
-    /// The commands of 1af505fb read the first message, too.
     #[test]
     fn dockers_fixed_messages_need_no_header() {
         assert_eq!(decode(404, None, "page not found"), Error::unknown_route());

@@ -1,8 +1,8 @@
 //! Image names that users give (`docker tag`, `build`, `load`, `commit`, `import`). The store holds the names; boards hold the layers.
 //!
 //! A board also keeps a containerd record for each name, and marks the record once the store has the name ([`ImageNames::mark`]).
-//! A marked record only mirrors the store. An unmarked record was written while the store could not take the name: outside a swarm, or by or
-//! beside a node of protocol 1. Its board offers it to the store ([`NameChange::Adopt`]); until then it is a [`NameClaim`].
+//! A marked record only mirrors the store. An unmarked record was written while the store could not take the name: outside a swarm, or by
+//! a release before 97078229. Its board offers it to the store ([`NameChange::Adopt`]); until then it is a [`NameClaim`].
 
 use crate::{LocalImage, Meta, Timestamp};
 use serde::{Deserialize, Serialize};

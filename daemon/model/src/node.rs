@@ -165,12 +165,6 @@ pub struct NodeDescription {
     /// The version of its protocol; absent before version 2. Read it by [`NodeDescription::protocol`].
     #[serde(rename = "BrambleProtocol")]
     pub protocol: Option<Protocol>,
-    /// True from protocol 1 on. Leaders of that version renumber networks only if all nodes send it.
-    #[serde(rename = "BrambleRenumbers", skip_serializing_if = "std::ops::Not::not")]
-    pub renumbers: bool,
-    /// True unless the board is on trial. Only leaders of protocol 1 read it, before they store replicated volumes.
-    #[serde(rename = "BrambleReadsVolumes", skip_serializing_if = "std::ops::Not::not")]
-    pub reads_volumes: bool,
     /// TCP ports that its settings choose for the web page and the Engine API.
     #[serde(rename = "BrambleChosenPorts", skip_serializing_if = "Vec::is_empty")]
     pub chosen_ports: Vec<u16>,

@@ -12,8 +12,6 @@ use std::ops::RangeInclusive;
 
 /// Fewer consecutive ports stay single ones, which every release reads.
 pub const SHORTEST_RANGE: usize = 16;
-/// The most ports of ranges that a network map lists one by one for a node of an earlier release. The map has to fit into a message.
-const MAX_UNFOLDED: usize = 25_000;
 
 /// Consecutive ports of one protocol; at least one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -172,15 +170,6 @@ fn kind(port: &PortConfig) -> impl Ord {
         port.name.as_deref(),
         shift,
     )
-}
-
-/// True if the network map of a node of an earlier release can list the ranges of these services port by port.
-pub fn ranges_fit_unfolded<'a>(services: impl Iterator<Item = &'a Service>) -> bool {
-    let ports = services.flat_map(|service| service.endpoint.ports.iter().flatten());
-    let following = ports
-        .filter(|port| port.is_of_mesh())
-        .map(|port| usize::from(port.following));
-    following.sum::<usize>() <= MAX_UNFOLDED
 }
 
 impl ServiceSpec {

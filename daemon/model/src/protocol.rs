@@ -22,17 +22,19 @@ pub const TRIAL_LABEL: &str = "bramble.trial";
 pub struct Protocol(pub u32);
 
 impl Protocol {
-    /// Releases before 1af505fb.
-    pub const V0: Self = Self(0);
-    /// Release 1af505fb. Its nodes send no version, and are recognised by fields and calls that version 0 lacks.
+    /// All releases before 97078229, whose nodes send no version.
     pub const V1: Self = Self(1);
-    /// Release 97078229. Adds operations, volume inventories and reserved volumes; handovers; port ranges and full-size packets in the routing mesh; prunes that
-    /// keep what services refer to; the store formats 4 to 9.
+    /// Release 97078229, with the store formats up to 9.
     pub const V2: Self = Self(2);
     /// Adds apps, and the operations on a whole app; backups at one moment across boards, rehearsals, the restore of a cluster and system updates: store format 10.
     pub const V3: Self = Self(3);
     /// The version of this release.
     pub const CURRENT: Self = Self::V3;
+
+    /// The version in a message's field, which is 0 if the sender has none.
+    pub fn announced(field: u32) -> Self {
+        Self(field).max(Self::V1)
+    }
 
     /// True if nodes of the two versions can be in one cluster.
     pub fn works_with(self, other: Self) -> bool {
@@ -73,13 +75,9 @@ impl std::fmt::Display for Protocol {
 }
 
 impl NodeDescription {
-    /// The node's version. In a stored node it is a lower bound: a leader of version 1 drops the field, until the node's next session with a
-    /// newer leader. A node that has had no session yet has version 0.
+    /// The node's version. A node that has had no session yet counts as the oldest.
     pub fn protocol(&self) -> Protocol {
-        self.protocol.unwrap_or(match self.renumbers {
-            true => Protocol::V1,
-            false => Protocol::V0,
-        })
+        self.protocol.unwrap_or(Protocol::V1)
     }
 
     /// True while the board may roll back to the release in its other slot, whose version is unknown.
@@ -92,6 +90,11 @@ impl Node {
     /// See [`NodeDescription::protocol`].
     pub fn protocol(&self) -> Protocol {
         self.description.protocol()
+    }
+
+    /// False if its release is too far from this one. Such a node gets no session, and must not be asked to remove anything.
+    pub fn is_compatible(&self) -> bool {
+        self.protocol().works_with(Protocol::CURRENT)
     }
 }
 
@@ -115,15 +118,11 @@ mod tests {
     }
 
     #[test]
-    fn releases_that_send_no_version_are_told_apart() {
-        for (description, expected) in [
-            (r#"{"Hostname":"a"}"#, 0),
-            (r#"{"BrambleRenumbers":true}"#, 1),
-            (r#"{"BrambleRenumbers":true,"BrambleProtocol":2}"#, 2),
-            (r#"{"BrambleProtocol":7}"#, 7),
-        ] {
-            let description: NodeDescription = serde_json::from_str(description).unwrap();
-            assert_eq!(description.protocol(), Protocol(expected));
+    fn releases_that_send_no_version_are_too_old() {
+        let description: NodeDescription = serde_json::from_str(r#"{"BrambleRenumbers":true}"#).unwrap();
+        for protocol in [description.protocol(), Protocol::announced(0)] {
+            let explanation = protocol.mismatch(Protocol::CURRENT).unwrap().text();
+            assert!(explanation.contains("(protocol 1) is too old"), "{explanation}");
         }
     }
 

@@ -13,7 +13,7 @@ pub const CALLERS: [&str; 6] = [
 /// The answers to an empty message, of the leader and of a worker, which is its standby.
 ///
 /// `+` past the guard, `D` permission denied, `U` unauthenticated, `R` removed, `-` this node is no manager
-pub const TABLE: [(&str, &str, &str); 23] = [
+pub const TABLE: [(&str, &str, &str); 20] = [
     ("Raft/Call", "+DDDRU", "+DDDRU"),
     ("Sessions/Open", "++++RU", "----RU"),
     ("Sessions/Adopt", "++++RU", "------"),
@@ -26,9 +26,6 @@ pub const TABLE: [(&str, &str, &str); 23] = [
     ("Discovery/Introduce", "++++R+", "++++R+"),
     ("Door/Pass", "++DDRU", "+---RU"),
     ("Door/Ready", "++DDRU", "----RU"),
-    ("Containers/CreateOnce", "++DDRU", "+---RU"),
-    ("Containers/Discard", "++DDRU", "----RU"),
-    ("Containers/Status", "++DDRU", "+---RU"),
     ("Images/Find", "++++RU", "++++RU"),
     ("Images/Has", "++++RU", "++++RU"),
     ("Images/Read", "++++RU", "++++RU"),

@@ -4,8 +4,7 @@ use crate::Error;
 use crate::volumes::NewVolume;
 use async_trait::async_trait;
 use model::{
-    ContainerImage, Hidden, LocalImage, LocalMount, LocalState, NameClaim, Node, Platform, Timestamp, Volume,
-    familiar,
+    ContainerImage, Hidden, LocalImage, LocalMount, LocalState, NameClaim, Node, Platform, Volume, familiar,
 };
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -34,10 +33,8 @@ pub struct BoardImage {
     pub platforms: Vec<Platform>,
     /// Ports that its config exposes: `80/tcp`.
     pub exposed: Vec<String>,
-    /// The time at which it got the tag that it was found by. Nodes of protocol 1 send and read this in place of a claim.
-    pub tagged: Option<Timestamp>,
-    /// Its claim to that tag.
-    pub claim: Option<NameClaim>,
+    /// Its claim to the tag that it was found by.
+    pub claim: NameClaim,
 }
 
 impl BoardImage {
@@ -51,14 +48,8 @@ impl BoardImage {
             platform: image.platform.clone(),
             platforms: image.platforms.clone(),
             exposed: exposed_ports(&image.config),
-            tagged: image.tag_times.get(&familiar(wanted)).copied(),
-            claim: Some(image.claim(&familiar(wanted))),
+            claim: image.claim(&familiar(wanted)),
         }
-    }
-
-    pub(crate) fn claim(&self) -> NameClaim {
-        let by_time = || NameClaim::new(&self.image.id, self.tagged, None, false);
-        self.claim.clone().unwrap_or_else(by_time)
     }
 }
 

@@ -36,7 +36,6 @@ pub use model::errdefs::Error;
 pub use peers::Place;
 pub use routes::images::images_of;
 pub use routes::{answer, for_client, refusal, router, router_with};
-pub use state::containers_of;
 
 #[cfg(test)]
 mod tests;

@@ -40,7 +40,7 @@ pub struct ApiState {
 impl ApiState {
     /// The state for requests to this backend.
     pub fn new(backend: Arc<dyn Backend>, builds: Arc<dyn Builds>) -> Self {
-        let containers = containers_of(backend.clone());
+        let containers = Containers::new(backend.clone(), Arc::new(ClusterBoards(backend.clone())));
         Self {
             local: LocalContainers::new(backend.runtime(), containers.clone()),
             runtime: backend.runtime(),
@@ -74,9 +74,4 @@ impl ApiState {
         let node = find(self.backend.members().await?, id)?;
         Ok((!self.backend.is_me(&node)).then_some(node))
     }
-}
-
-/// Containers and volumes of all boards, as `backend` knows them.
-pub fn containers_of(backend: Arc<dyn Backend>) -> Containers {
-    Containers::new(backend.clone(), Arc::new(ClusterBoards(backend)))
 }

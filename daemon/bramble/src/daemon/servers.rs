@@ -11,7 +11,6 @@ use node::daemon_tasks::Tasks;
 use node::join_requests::JoinRequests;
 use node::settings::Config;
 use node::survey::IntroductionService;
-use rpc::proto::containers_server::ContainersServer;
 use rpc::proto::images_server::ImagesServer;
 use rpc::proto::paths_server::PathsServer;
 use rpc::{Limits, Listeners};
@@ -109,11 +108,6 @@ fn serve_boards(
     shutdown: &CancellationToken,
     ended: CancellationToken,
 ) -> impl Future<Output = ()> + Send + use<> {
-    let containers = ContainersServer::new(controllers::ContainersService {
-        current: CurrentManager(node.manager.clone()),
-        containers: server::containers_of(backend.clone()),
-        backend: backend.clone(),
-    });
     let images = ImagesServer::new(controllers::ImagesService(backend.clone()));
     let services = manager::services(
         CurrentManager(node.manager.clone()),
@@ -124,7 +118,6 @@ fn serve_boards(
     )
     .add_service(IntroductionService::server(node.clone()))
     .add_service(PathsServer::new(node::paths::ProbeService).max_decoding_message_size(4 << 10))
-    .add_service(containers.max_decoding_message_size(rpc::MAX_MESSAGE))
     .add_service(images.max_decoding_message_size(64 << 10));
     let stop = shutdown.clone();
     let serving = rpc::serve(

@@ -2,22 +2,11 @@
 
 pub(crate) use model::size_in_words as size;
 use rustix::termios::tcgetwinsize;
-use serde_json::Value;
 use std::io::IsTerminal as _;
 use std::os::fd::AsFd;
 
 /// The width of a terminal that does not say.
 const USUAL_WIDTH: usize = 80;
-
-/// The part that is done.
-pub(crate) fn percent(progress: &Value) -> String {
-    let (done, all) = (progress["current"].as_u64(), progress["total"].as_u64());
-    match (done, all) {
-        (Some(done), Some(all)) if all > 0 => format!("{} %", done.min(all).saturating_mul(100) / all),
-        (Some(done), _) => size(done),
-        (None, _) => String::new(),
-    }
-}
 
 /// `3 h ago`
 pub(crate) fn ago(time: model::Timestamp, now: model::Timestamp) -> String {

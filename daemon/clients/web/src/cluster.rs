@@ -232,7 +232,6 @@ impl Observer {
         let reports = reports.into_iter().flatten().collect();
         let state = ClusterState {
             conditions: conditions::with_reports(state.conditions, &nodes, &reports),
-            // A leader of an earlier release has none.
             operations: operations.unwrap_or_default(),
             https: https.ok(),
             reports,

@@ -25,35 +25,23 @@ pub(crate) fn unknown(why: &str) -> Condition {
     Condition::new(ConditionKind::Incomplete, message).about(Subject::cluster())
 }
 
-/// Completes the list while releases are mixed. If the board or the leader runs an earlier release, the list has only the board's worst
-/// condition; the board's own report has all of them.
+/// Completes a list that lacks other boards' conditions, as while no leader answers, from those boards' own reports.
 pub(crate) fn with_reports(
     mut all: Vec<Condition>,
     nodes: &[Node],
     reports: &BTreeMap<NodeId, BoardReport>,
 ) -> Vec<Condition> {
-    let is_incomplete = all
+    if all
         .iter()
-        .any(|condition| condition.kind == ConditionKind::Incomplete);
-    for (node, report) in nodes
-        .iter()
-        .filter_map(|node| Some((node, reports.get(&node.id)?)))
+        .all(|condition| condition.kind != ConditionKind::Incomplete)
     {
-        let subject = Subject::board(node);
-        let reported = match &report.conditions {
-            Some(_) if !is_incomplete => continue,
-            Some(conditions) => conditions.clone(),
-            None => {
-                // The listed condition has a kind and a time, so the report's plain sentences only replace it if they say more.
-                if report.problems.len() <= about(&all, SubjectKind::Board, &subject.id).len() {
-                    continue;
-                }
-                let problems = report.problems.iter();
-                problems
-                    .map(|problem| Condition::new(ConditionKind::Other, problem))
-                    .collect()
-            }
+        return all;
+    }
+    for node in nodes {
+        let Some(reported) = reports.get(&node.id).and_then(|report| report.conditions.clone()) else {
+            continue;
         };
+        let subject = Subject::board(node);
         all.retain(|condition| condition.subject != subject);
         all.extend(reported.into_iter().map(|one| one.about(subject.clone())));
     }
@@ -67,19 +55,14 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn problems_of_an_earlier_release_are_listed_once() {
-        let nodes: Vec<Node> = serde_json::from_value(json!([{ "ID": "old" }, { "ID": "new" }])).unwrap();
-        let reports = serde_json::from_value(json!({
-            "old": { "Problems": ["hot", "line 3"] },
-            "new": { "Problems": ["worn"], "Conditions": [{ "Kind": "card-worn", "Message": "worn" }] },
-        }))
-        .unwrap();
-        let messages = |all| -> Vec<String> {
-            let all = with_reports(all, &nodes, &reports).into_iter();
-            all.map(|condition| condition.message).collect()
-        };
-        let hot = Condition::new(ConditionKind::Hot, "hot; no new tasks").about(Subject::board(&nodes[0]));
-        assert_eq!(messages(vec![hot]), ["hot", "line 3"]);
-        assert_eq!(messages(vec![unknown("?")])[..3], ["worn", "hot", "line 3"]);
+    fn reports_complete_only_an_incomplete_list() {
+        let nodes: Vec<Node> = serde_json::from_value(json!([{ "ID": "n1" }])).unwrap();
+        let reports = json!({ "n1": { "Conditions": [{ "Kind": "card-worn", "Message": "worn" }] } });
+        let reports = serde_json::from_value(reports).unwrap();
+        assert_eq!(with_reports(Vec::new(), &nodes, &reports), []);
+        assert_eq!(
+            with_reports(vec![unknown("?")], &nodes, &reports)[0].message,
+            "worn"
+        );
     }
 }

@@ -29,8 +29,6 @@ use tonic::transport::Channel;
 
 /// The interval between descriptions of the board: an unplugged device is noticed within this time.
 const DESCRIBE_INTERVAL: Duration = Duration::from_secs(5);
-/// For the leader to tell its protocol version.
-const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Opens a session and keeps it until it ends; the status says why.
 pub(crate) async fn session(
@@ -52,7 +50,7 @@ pub(crate) async fn session(
     if out.send(first).await.is_err() {
         return Status::internal("opening the session's stream failed");
     }
-    let mut client = SessionsClient::new(channel.clone())
+    let mut client = SessionsClient::new(channel)
         .max_decoding_message_size(rpc::MAX_MESSAGE)
         .max_encoding_message_size(rpc::MAX_MESSAGE);
     let _leader = volumes::LeaderGuard::new(worker.state.engine.replication.clone(), client.clone());
@@ -68,7 +66,6 @@ pub(crate) async fn session(
         worker,
         me,
         session_state,
-        channel,
         out,
         description,
         inventory: None,
@@ -106,7 +103,6 @@ fn hello(worker: &Worker, me: &NodeInfo, description: &NodeDescription) -> proto
         known: known(worker),
         // Ask for the whole map, which may be readable even if a change was not.
         takes_changes: !worker.state.networks.target().borrow().is_outdated(),
-        takes_parts: true,
         time_ms: Timestamp::now().as_millisecond(),
         card_history: Some(me.card_history.clone()),
         board_public: me.board_public.clone(),
@@ -120,17 +116,10 @@ fn known(worker: &Worker) -> bytes::Bytes {
     rpc::encode(&known)
 }
 
-/// Ends the session before the first assignment if the leader's protocol is too far from this node's. Leaders from version 2 on check that
-/// themselves. Older ones send no version; they get the `Hello` all the same, so that they don't replace this node's tasks.
-async fn check_leader(announced: u32, channel: &Channel) -> Result<(), Status> {
-    let mut leader = Protocol(announced);
-    if leader < Protocol::V2 {
-        let asked = tokio::time::timeout(VERSION_TIMEOUT, rpc::ask_protocol(channel.clone())).await;
-        let answer = asked.ok().and_then(Result::ok);
-        leader =
-            answer.ok_or_else(|| Status::unavailable("asking the leader for its protocol version failed"))?;
-    }
-    match Protocol::CURRENT.mismatch(leader) {
+/// Ends the session before the first assignment if the leader's protocol is too far from this node's. Leaders before version 2 don't check
+/// that themselves. They get the `Hello` all the same, so that they don't replace this node's tasks.
+fn check_leader(announced: u32) -> Result<(), Status> {
+    match Protocol::CURRENT.mismatch(Protocol::announced(announced)) {
         Some(mismatch) => Err(Status::unavailable(mismatch.text())),
         None => Ok(()),
     }
@@ -148,7 +137,6 @@ struct Session<'a> {
     worker: &'a Worker,
     me: &'a NodeInfo,
     session_state: &'a watch::Sender<SessionState>,
-    channel: Channel,
     out: mpsc::Sender<FromNode>,
     description: NodeDescription,
     /// The last inventory sent to the leader.
@@ -240,7 +228,7 @@ impl Session<'_> {
         };
         match message {
             from_leader::Message::Welcome(welcome) => {
-                check_leader(welcome.protocol, &self.channel).await?;
+                check_leader(welcome.protocol)?;
                 let period = Duration::from_millis(u64::from(welcome.heartbeat_ms).clamp(100, 600_000));
                 // The routing mesh needs to detect dead nodes quickly, however long the leader's period is.
                 self.heartbeat_period.send_replace(period.min(rpc::HEARTBEAT));

@@ -6,7 +6,7 @@ use model::{
     OperationSpec, OperationState, Phase, Progress, Reachability, ReplicatedVolume, StepEvent, Task,
     TaskState, TaskStatus, Timestamp, VolumeId, VolumeReport,
 };
-use plan::{Reports, with_unstored};
+use plan::Reports;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use state::View;
@@ -141,14 +141,12 @@ impl ClusterView {
 
     /// All local volumes and folders, sorted by name.
     pub fn local_volumes(&self) -> Vec<Arc<LocalVolume>> {
-        let all = with_unstored::<LocalVolume>(&self.view, &self.reports.unstored);
-        all.values().cloned().collect()
+        self.view.local_volumes().cloned().collect()
     }
 
     /// All operations with their progress, oldest first.
     pub fn operations(&self) -> Vec<Operation> {
-        let all = with_unstored::<Operation>(&self.view, &self.reports.unstored);
-        let shown = all.values().map(|operation| Operation {
+        let shown = self.view.operations().map(|operation| Operation {
             progress: self.progress(operation),
             ..(**operation).clone()
         });

@@ -2,8 +2,8 @@
 
 use model::errdefs::Error;
 use model::{
-    ImageName, ImageNames, ImageRemoval, MAX_IMAGE_NAMES, Meta, NameChange, Node, NodeId, Protocol,
-    Reference, Timestamp, is_digest,
+    ImageName, ImageNames, ImageRemoval, MAX_IMAGE_NAMES, Meta, NameChange, Node, NodeId, Reference,
+    Timestamp, is_digest,
 };
 use state::{Format, Kind, Table, Transaction, View};
 use std::sync::Arc;
@@ -21,10 +21,8 @@ pub enum Access {
     None,
     /// Nothing, but the node may read: it is an untrusted worker.
     Read,
-    /// Its users' changes. Adoption waits for a trusted node of protocol 1, which may have the newest image of a name.
+    /// Its users' changes, and its unmarked records.
     Write,
-    /// Its unmarked records too.
-    Adopt,
 }
 
 /// What the store takes from `node`.
@@ -34,26 +32,18 @@ pub fn access(view: &View, node: &Node) -> Access {
 
 /// What the store takes from trusted nodes.
 pub fn trusted_access(view: &View) -> Access {
-    let holds_up_adoption = |node: &Node| is_outdated(node) && most_access(view, node) > Access::Read;
-    if view.manager_before(Format::ImageNames).is_some() {
-        Access::None
-    } else if view.nodes().any(|node| holds_up_adoption(node)) {
-        Access::Write
-    } else {
-        Access::Adopt
+    match view.manager_before(Format::ImageNames) {
+        Some(_) => Access::None,
+        None => Access::Write,
     }
 }
 
 /// What the store takes from `node` once all nodes are updated.
 pub fn most_access(view: &View, node: &Node) -> Access {
     match node.is_trusted_by(view.cluster().map(|cluster| &**cluster)) {
-        true => Access::Adopt,
+        true => Access::Write,
         false => Access::Read,
     }
-}
-
-fn is_outdated(node: &Node) -> bool {
-    node.protocol() < Protocol::V2
 }
 
 /// The stored names.
@@ -82,8 +72,8 @@ pub fn for_node(view: &View, node: &NodeId) -> ImageNames {
     let names = stored(view);
     ImageNames {
         epoch: format!("{node}/{}", names.epoch),
-        is_trusted: access >= Access::Write,
-        adopts: access == Access::Adopt,
+        is_trusted: access == Access::Write,
+        adopts: access == Access::Write,
         ..names
     }
 }
@@ -94,13 +84,12 @@ pub fn for_node(view: &View, node: &NodeId) -> ImageNames {
 /// If a name is invalid, or the store would have too many.
 pub fn change(view: &View, node: &NodeId, change: &NameChange, now: Timestamp) -> Result<Transaction, Error> {
     let mut transaction = Transaction::new();
-    let Some(node) = view.node(node).filter(|node| access(view, node) >= Access::Write) else {
+    let Some(node) = view.node(node).filter(|node| access(view, node) == Access::Write) else {
         return Ok(transaction);
     };
     let mut edit = Edit {
         names: ImageName::table(view).clone(),
         removals: ImageRemoval::table(view).clone(),
-        has_outdated_nodes: view.nodes().any(|node| is_outdated(node)),
         now,
     };
     match change {
@@ -109,9 +98,7 @@ pub fn change(view: &View, node: &NodeId, change: &NameChange, now: Timestamp) -
         NameChange::Adopt(names, removals) => {
             let removals = removals.iter().take(MAX_REMOVALS);
             removals.for_each(|removal| edit.adopt_removal(removal, node));
-            if access(view, node) == Access::Adopt {
-                names.iter().for_each(|name| edit.adopt(name, node));
-            }
+            names.iter().for_each(|name| edit.adopt(name, node));
         }
     }
     edit.drop_oldest_removals();
@@ -124,7 +111,6 @@ pub fn change(view: &View, node: &NodeId, change: &NameChange, now: Timestamp) -
 struct Edit {
     names: Table<ImageName>,
     removals: Table<ImageRemoval>,
-    has_outdated_nodes: bool,
     now: Timestamp,
 }
 
@@ -153,8 +139,7 @@ impl Edit {
 
     fn remove(&mut self, name: &str) {
         let at = self.after(name);
-        let was_adopted = self.names.remove(name).is_some_and(|old| old.is_adopted);
-        if was_adopted || (self.has_outdated_nodes && name.len() <= MAX_NAME) {
+        if self.names.remove(name).is_some_and(|old| old.is_adopted) {
             self.note_removal(name, "", at);
         }
     }

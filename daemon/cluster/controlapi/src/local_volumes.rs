@@ -1,7 +1,7 @@
 //! A user's choice of the authoritative copy of a local volume or folder. No choice removes files.
 
 use model::errdefs::Error;
-use model::{Contents, LocalCopy, LocalVolume, Node, NodeId, Operation, Timestamp};
+use model::{Contents, LocalCopy, LocalVolume, Node, NodeId, Timestamp};
 use plan::Reports;
 use state::{Transaction, View};
 
@@ -18,7 +18,7 @@ pub fn use_copy(
 ) -> Result<Transaction, Error> {
     let node = crate::nodes::find(view, node)?;
     let board = &node.description.hostname;
-    change(view, reports, name, now, |volume| {
+    change(view, name, now, |volume| {
         if volume.is_folder() {
             use_folder(volume, node);
         } else if has_volume(reports, node, volume) {
@@ -55,7 +55,7 @@ pub fn start_empty(view: &View, reports: &Reports, name: &str, now: Timestamp) -
         let is_away = view.node(&copy.node).is_none() || reports.is_down(&copy.node);
         copy.has_data() && (is_away || copy.is_unavailable())
     };
-    change(view, reports, name, now, |volume| {
+    change(view, name, now, |volume| {
         if !volume.copies.iter().any(is_lost) {
             let title = volume.title();
             return Err(Error::Conflict(format!(
@@ -81,18 +81,14 @@ pub fn start_empty(view: &View, reports: &Reports, name: &str, now: Timestamp) -
 
 fn change(
     view: &View,
-    reports: &Reports,
     name: &str,
     now: Timestamp,
     edit: impl FnOnce(&mut LocalVolume) -> Result<(), Error>,
 ) -> Result<Transaction, Error> {
     let name = &spec::folder(name).unwrap_or_else(|| name.to_owned());
-    let old = view
-        .local_volume(name)
-        .or_else(|| reports.unstored.local_volume(name));
+    let old = view.local_volume(name);
     let old = old.ok_or_else(|| Error::not_found(format!("local volume or folder {name}")))?;
-    let operations = plan::with_unstored::<Operation>(view, &reports.unstored);
-    if let Some(operation) = operations.values().find(|operation| operation.locks(name)) {
+    if let Some(operation) = view.operations().find(|operation| operation.locks(name)) {
         return Err(Error::Conflict(format!(
             "volume {name} is in use by the operation \"{}\": wait for it, or cancel it (bramble operation ls)",
             operation.title

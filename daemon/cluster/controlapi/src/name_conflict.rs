@@ -14,7 +14,6 @@ pub(crate) fn name_conflict(view: &View, holder: &Service) -> Error {
     }
     let task = view.tasks_of_service(&holder.id).next();
     let container = task.map(|task| model::container_id(&task.id));
-    // `bramble volume replicate` of 1af505fb reads "is already in use by container". Without these words it would remove another client's volume.
     Error::Conflict(format!(
         "Conflict. The container name \"/{name}\" is already in use by container \"{}\". You have to remove (or rename) that \
          container to be able to reuse that name.",

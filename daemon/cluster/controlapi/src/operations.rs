@@ -24,8 +24,7 @@ pub fn create(
     rng: &mut impl Rng,
 ) -> Result<Transaction, Error> {
     let mut transaction = Transaction::new();
-    let all = plan::with_unstored::<Operation>(view, &reports.unstored);
-    if all.contains_key(id) {
+    if view.operation(id).is_some() {
         return Ok(transaction);
     }
     if !is_id(id.as_str()) {
@@ -34,7 +33,12 @@ pub fn create(
         ));
     }
     check_volumes(spec)?;
-    if all.values().filter(|one| !one.status.state.has_ended()).count() >= MAX_RUNNING {
+    if view
+        .operations()
+        .filter(|one| !one.status.state.has_ended())
+        .count()
+        >= MAX_RUNNING
+    {
         return Err(Error::Conflict(format!(
             "{MAX_RUNNING} operations are already running: wait for some to finish (bramble operation ls)"
         )));
@@ -92,13 +96,8 @@ fn check_volumes(spec: &OperationSpec) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error`] if there is none, or it is past its commit.
-pub fn cancel(
-    view: &View,
-    reports: &Reports,
-    id: &OperationId,
-    now: Timestamp,
-) -> Result<Transaction, Error> {
-    let old = view.operation(id).or_else(|| reports.unstored.operation(id));
+pub fn cancel(view: &View, id: &OperationId, now: Timestamp) -> Result<Transaction, Error> {
+    let old = view.operation(id);
     let old = old.ok_or_else(|| Error::not_found(format!("operation {id}")))?;
     let mut transaction = Transaction::new();
     match old.status.state {

@@ -1,41 +1,9 @@
-//! The form in which a service's ports are stored: ranges if every node reads them, else one by one.
+//! The form in which a service's ports are stored: consecutive ports become a range.
 
-use model::{Node, PortConfig, Protocol, Service, ServiceSpec, Standalone, fold_ports, unfold_ports};
-use state::{Format, View};
-
-/// A node that keeps ranges out of the store; none if the store can take them.
-fn earlier_node(view: &View) -> Option<&Node> {
-    // A node describes itself in its first session. Its network map follows that description.
-    let mut described = view.nodes().filter(|node| !node.description.hostname.is_empty());
-    let earlier = described.find(|node| node.protocol() < Protocol::V2);
-    earlier
-        .or_else(|| view.manager_before(Format::PortRanges))
-        .map(|node| &**node)
-}
-
-/// The reason why the store takes no ranges, and what to do; none if it takes them.
-pub(crate) fn obstacle(view: &View) -> Option<String> {
-    let name = &earlier_node(view)?.description.hostname;
-    Some(format!(
-        "board {name} runs an older release, or has a new one on trial, so port ranges are stored port by port. Update it \
-         (bramble update), or publish fewer ports"
-    ))
-}
-
-/// True if a service has single ports that could be a range.
-pub(crate) fn could_fold(service: &Service) -> bool {
-    let ports = service.spec.ports();
-    let mut standalone = service.standalone.clone().unwrap_or_default();
-    let exposed = standalone.exposed_ranges.len();
-    standalone.fold_ports();
-    fold_ports(ports).len() < ports.len() || standalone.exposed_ranges.len() > exposed
-}
+use model::{PortConfig, ServiceSpec, Standalone, fold_ports};
 
 /// Brings the ports of a new service into the form to store.
-pub(crate) fn of_new(view: &View, spec: &mut ServiceSpec, standalone: Option<&mut Standalone>) {
-    if earlier_node(view).is_some() {
-        return set(spec, unfold_ports);
-    }
+pub(crate) fn of_new(spec: &mut ServiceSpec, standalone: Option<&mut Standalone>) {
     set(spec, fold_ports);
     if let Some(standalone) = standalone {
         standalone.fold_ports();
@@ -43,7 +11,7 @@ pub(crate) fn of_new(view: &View, spec: &mut ServiceSpec, standalone: Option<&mu
 }
 
 /// The same for the next spec of a service.
-pub(crate) fn of_update(view: &View, spec: &mut ServiceSpec, old: &ServiceSpec) {
+pub(crate) fn of_update(spec: &mut ServiceSpec, old: &ServiceSpec) {
     let normal = |spec: &ServiceSpec| -> Vec<PortConfig> {
         fold_ports(spec.ports())
             .iter()
@@ -55,7 +23,7 @@ pub(crate) fn of_update(view: &View, spec: &mut ServiceSpec, old: &ServiceSpec) 
     if asked.iter().any(PortConfig::is_range) && asked == normal(old) {
         return set(spec, |_| old.ports().to_vec());
     }
-    of_new(view, spec, None);
+    of_new(spec, None);
     // Numbers that the allocator chose for single ports stay, and need not be consecutive.
     let is_open = |port: &PortConfig| port.is_of_mesh() && port.published().is_none();
     let had_singles = |range: &PortConfig| {
@@ -89,7 +57,7 @@ mod tests {
     use crate::services::{self, SpecSource};
     use crate::size_limits::Sizes;
     use model::errdefs::Error;
-    use model::{Node, PortConfig, Protocol, Service, ServiceSpec, Timestamp, unfold_ports};
+    use model::{PortConfig, Service, ServiceSpec, Timestamp, unfold_ports};
     use rand::SeedableRng as _;
     use serde_json::json;
     use state::{Transaction, View};
@@ -113,16 +81,11 @@ mod tests {
         serde_json::from_value(spec).unwrap()
     }
 
-    /// A cluster with a routing mesh and one worker.
-    fn cluster(port_ranges: bool) -> View {
-        let mut node = Node::default();
-        "board-2".clone_into(&mut node.description.hostname);
-        node.description.protocol = Some(if port_ranges { Protocol::V2 } else { Protocol::V1 });
+    /// A cluster with a routing mesh.
+    fn cluster() -> View {
         let mut mesh = model::Network::default();
         mesh.spec.ingress = Some(true);
-        View::default()
-            .apply(1, Transaction::new().create(node).create(mesh))
-            .unwrap()
+        View::default().apply(1, Transaction::new().create(mesh)).unwrap()
     }
 
     fn create(view: &View, spec: ServiceSpec) -> Result<View, Error> {
@@ -152,7 +115,7 @@ mod tests {
     #[test]
     fn a_range_is_stored_as_one_port_and_conflicts_with_each_that_overlaps() {
         let ports = [range(20_000, 10_000, 10_000)];
-        let view = create(&cluster(true), spec("phone", &unfold_ports(&ports))).unwrap();
+        let view = create(&cluster(), spec("phone", &unfold_ports(&ports))).unwrap();
         assert_eq!(only(&view).spec.ports(), ports);
         assert!(state::size(only(&view)) < 2_000);
         for (other, taken) in [
@@ -186,35 +149,20 @@ mod tests {
             ),
             (vec![range(0, 1, 20_000); 50], "at most"),
         ] {
-            let refused = create(&cluster(true), spec("phone", &ports))
-                .unwrap_err()
-                .to_string();
+            let refused = create(&cluster(), spec("phone", &ports)).unwrap_err().to_string();
             assert!(refused.contains(reason), "{refused}");
         }
     }
 
     #[test]
-    fn beside_an_earlier_release_ports_are_stored_singly_or_refused() {
-        let view = create(&cluster(false), spec("phone", &[range(10_000, 10_000, 100)])).unwrap();
-        assert_eq!(only(&view).spec.ports().len(), 101);
-        let refused = create(&cluster(false), spec("phone", &[range(10_000, 10_000, 30_000)]))
-            .unwrap_err()
-            .to_string();
-        assert!(
-            refused.contains("board board-2 runs an older release"),
-            "{refused}"
-        );
-    }
-
-    #[test]
     fn an_update_with_the_same_ports_replaces_no_task_whichever_form_is_stored() {
-        for before in [false, true] {
-            let ports = [range(10_000, 10_000, 100)];
-            let view = create(&cluster(before), spec("phone", &ports)).unwrap();
-            let mut node = (**view.nodes().next().unwrap()).clone();
-            node.description.protocol = Some(if before { Protocol::V1 } else { Protocol::V2 });
+        let ports = [range(10_000, 10_000, 100)];
+        for stored in [ports.to_vec(), unfold_ports(&ports)] {
+            let view = create(&cluster(), spec("phone", &ports)).unwrap();
+            let mut service = only(&view).clone();
+            super::set(&mut service.spec, |_| stored);
             let view = view
-                .apply(view.index() + 1, Transaction::new().update(node))
+                .apply(view.index() + 1, Transaction::new().update(service))
                 .unwrap();
             assert_eq!(
                 only(&update(&view, &ports)).spec_version,
@@ -225,7 +173,7 @@ mod tests {
 
     #[test]
     fn single_ports_with_chosen_numbers_do_not_become_a_range() {
-        let view = create(&cluster(true), spec("phone", &unfold_ports(&[range(0, 100, 9)]))).unwrap();
+        let view = create(&cluster(), spec("phone", &unfold_ports(&[range(0, 100, 9)]))).unwrap();
         assert_eq!(only(&update(&view, &[range(0, 100, 19)])).spec.ports().len(), 20);
     }
 }

@@ -131,8 +131,6 @@ pub enum CommitMode {
     /// Under the lock that the planner holds too, because the decision depends on objects that the transaction does not write: free ports and
     /// subnets, the managers' releases, a concurrent retry of the same creation.
     Claimed,
-    /// Like `Claimed`, and kept in the leader's memory while a manager of an earlier release could not read the objects.
-    MayStayUnstored,
 }
 
 impl Request {
@@ -147,7 +145,6 @@ impl Request {
         now: Timestamp,
         rng: &mut impl Rng,
     ) -> Result<Transaction, Error> {
-        let commit_mode = self.commit_mode();
         let transaction = match self {
             Self::UpdateCluster(version, spec, rotate) => cluster::update(view, version, *spec, rotate, now),
             Self::RotateKeys(keys) => key_rotation::rotate(view, keys, now),
@@ -193,16 +190,14 @@ impl Request {
             Self::MoveVolume(id, board) => volumes::move_to(view, reports, &id, &board, now, rng),
             Self::RemoveVolume(id) => volumes::remove(view, reports, &id),
             Self::CreateOperation(id, spec) => operations::create(view, reports, (&id, &*spec), now, rng),
-            Self::CancelOperation(id) => operations::cancel(view, reports, &id, now),
+            Self::CancelOperation(id) => operations::cancel(view, &id, now),
             Self::UseCopy(name, node) => local_volumes::use_copy(view, reports, &name, &node, now),
             Self::StartEmpty(name) => local_volumes::start_empty(view, reports, &name, now),
             Self::ImageNames(node, change) => image_names::change(view, &node, &change, now),
             Self::Https(change) => change.decide(view, now),
             Self::Alerts(change) => change.decide(view, now),
         }?;
-        if commit_mode != CommitMode::MayStayUnstored {
-            releases::check(view, &transaction)?;
-        }
+        releases::check(view, &transaction)?;
         Ok(transaction)
     }
 
@@ -222,11 +217,11 @@ impl Request {
             | Self::CreateVolume(..)
             | Self::Https(_)
             | Self::Alerts(_)
-            | Self::ImageNames(..) => CommitMode::Claimed,
-            Self::CreateOperation(..)
+            | Self::ImageNames(..)
+            | Self::CreateOperation(..)
             | Self::CancelOperation(_)
             | Self::UseCopy(..)
-            | Self::StartEmpty(_) => CommitMode::MayStayUnstored,
+            | Self::StartEmpty(_) => CommitMode::Claimed,
             Self::UpdateCluster(..)
             | Self::RevokeAccess(_)
             | Self::RemoveNode { .. }

@@ -86,7 +86,7 @@ pub fn create(
     may_share_network(view, &spec)?;
     networks::ports(view, None, &spec, standalone.is_some())?;
     routes::available(view, None, &spec, standalone.is_some())?;
-    port_ranges::of_new(view, &mut spec, standalone.as_mut());
+    port_ranges::of_new(&mut spec, standalone.as_mut());
     fill_in(&mut spec);
     if let Some(other) = view.service_named(&spec.name) {
         return Err(name_conflict(view, other));
@@ -152,7 +152,7 @@ pub fn update(
     may_share_network(view, &spec)?;
     networks::ports(view, Some(id), &spec, false)?;
     routes::available(view, Some(id), &spec, false)?;
-    port_ranges::of_update(view, &mut spec, &old.spec);
+    port_ranges::of_update(&mut spec, &old.spec);
     networks::for_services(view, &spec)?;
     fill_in(&mut spec);
     keeps_identity(&old.spec, &spec)?;

@@ -3,7 +3,6 @@
 //! A service is stored with its previous spec. Each of its tasks has a copy of the spec, the service's labels and its networks, plus a
 //! status.
 
-use super::port_ranges;
 use model::errdefs::Error;
 use model::{Node, Service};
 use state::{Change, Key, Kind as _, Object, Transaction, View, size};
@@ -49,7 +48,7 @@ impl Sizes {
             let (Change::Create(object) | Change::Update(object)) = change else {
                 continue;
             };
-            alone(view, object)?;
+            alone(object)?;
             if let Object::Service(service) = object {
                 check_tasks(view, service)?;
             }
@@ -194,7 +193,7 @@ fn excess(object: &Object) -> Option<String> {
     (stored > SERVICE).then(|| format!("it takes {takes} kB in the store, and the limit is {most} kB"))
 }
 
-fn alone(view: &View, object: &Object) -> Result<(), Error> {
+fn alone(object: &Object) -> Result<(), Error> {
     let Some(excess) = excess(object) else {
         return Ok(());
     };
@@ -203,16 +202,12 @@ fn alone(view: &View, object: &Object) -> Result<(), Error> {
         name => name.to_owned(),
     };
     let advice = match object {
-        Object::Service(service) if port_ranges::could_fold(service) => port_ranges::obstacle(view),
-        _ => None,
-    };
-    let advice = advice.as_deref().unwrap_or(match object {
         // A service has its list of ports three times.
         Object::Service(service) if size(&service.endpoint) > size(service) / 2 => {
             "publish fewer individual ports: only consecutive ports mapped to consecutive targets are stored as one range"
         }
         _ => "put large data into configs or volumes",
-    });
+    };
     Err(Error::invalid(format!("{what} is too large: {excess}; {advice}")))
 }
 

@@ -27,6 +27,7 @@ pub fn wanted<'v>(view: &'v View, reports: &Reports) -> Option<&'v Arc<Node>> {
     if cluster.keys.as_ref()?.unlock_key.is_some() {
         return None;
     }
+    // Not compared with this release's version: a manager that is updated first keeps its standby.
     let may_have_copy =
         |node: &Node| cluster.trusts(node) && node.protocol() >= Protocol::V2 && !node.description.witness;
     let ready = |node: &Node| {
@@ -148,7 +149,7 @@ pub(crate) mod tests {
     #[test]
     fn a_trusted_worker_of_the_only_manager_is_chosen_and_kept() {
         // Whether `b` is chosen, and whether it is kept.
-        let rows: [(&str, Change, [bool; 2]); 13] = [
+        let rows: [(&str, Change, [bool; 2]); 14] = [
             ("two boards", |_| {}, [true, true]),
             (
                 "a second worker",
@@ -169,6 +170,11 @@ pub(crate) mod tests {
                 "an older release",
                 |pair| pair.nodes[1].description.protocol = Some(Protocol::V1),
                 [false, false],
+            ),
+            (
+                "the release before the manager's",
+                |pair| pair.nodes[1].description.protocol = Some(Protocol(Protocol::CURRENT.0 - 1)),
+                [true, true],
             ),
             (
                 "a witness",

@@ -106,11 +106,6 @@ async fn plan_and_commit(manager: &ManagerContext) {
                 let Some(plan) = planner.plan(manager, view, &managers).await else {
                     return;
                 };
-                if !plan.unstored.is_empty()
-                    && let Err(conflict) = manager.reported.apply_unstored(&plan.unstored)
-                {
-                    tracing::debug!(%conflict, "a plan is outdated, planning again");
-                }
                 let next = match plan.changes.is_empty() {
                     true => proposer.rest(plan.wake_at, manager.clock.now()),
                     false => {

@@ -1,17 +1,16 @@
 //! The steps of operations that the leader has to perform, and their outcomes.
 
 use crate::Manager;
-use model::{Operation, OperationId, ServiceId, Step, StepEvent};
-use plan::with_unstored;
+use model::{OperationId, ServiceId, Step, StepEvent};
 use std::collections::BTreeMap;
 
 impl Manager {
     /// The current steps that have no outcome yet, by operation and number; none unless this manager leads.
     pub fn open_steps(&self) -> BTreeMap<(OperationId, u32), Step> {
         let reports = self.inner.reported.reports();
-        let all = with_unstored::<Operation>(&self.store().view(), &reports.unstored);
-        let open = all
-            .values()
+        let view = self.store().view();
+        let open = view
+            .operations()
             .filter(|_| reports.leader.is_some())
             .filter_map(|operation| {
                 let (number, step) = (operation.status.step_number, operation.status.step.clone()?);

@@ -73,7 +73,7 @@ impl Manager {
         }
         let claim = match request.commit_mode() {
             CommitMode::Plain => None,
-            CommitMode::Claimed | CommitMode::MayStayUnstored => Some(self.inner.claims.lock().await),
+            CommitMode::Claimed => Some(self.inner.claims.lock().await),
         };
         let (authors, number) = (&self.inner.authors, self.inner.authors.begin());
         let decide = |view: &View| {
@@ -110,14 +110,6 @@ impl Manager {
             .decide(view, &reports, self.now(), &mut rand::rng())?;
         self.ensure_not_removed(&transaction)?;
         let is_last = request.is_completed_by(&transaction);
-        let is_unstored = |key: Key| view.version(&key).is_none() && reports.unstored.version(&key).is_some();
-        if request.commit_mode() == CommitMode::MayStayUnstored
-            && (view.manager_before(transaction.format()).is_some()
-                || transaction.changes.iter().map(Change::key).any(is_unstored))
-        {
-            self.inner.reported.apply_unstored(&transaction)?;
-            return Ok((Transaction::new(), is_last));
-        }
         Ok((transaction, is_last))
     }
 

@@ -142,7 +142,7 @@ async fn ask(
         JoinCredential::JoinKey { .. } => None,
     };
     let dialed = dial(joiner, pin, at).await?;
-    // Asked first, because a leader of version 0 would admit any board.
+    // Asked first, because leaders before version 2 would admit any board.
     let cluster = ask_protocol(&dialed.channel).await;
     let cluster = cluster.map_err(|status| anyhow!("{at}: {}", status.message()))?;
     if let Some(mismatch) = Protocol::CURRENT.mismatch(cluster) {

@@ -16,8 +16,6 @@ use tokio_util::sync::CancellationToken;
 
 /// Between two looks at what is announced.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// The beginning of the announcement that this board's clock may be wrong. Leaders of 1af505fb read these words instead of the kind.
-const WRONG_CLOCK: &str = "this board's clock may be wrong";
 /// Conditions that are announced: they explain why a board is not in its cluster, or were found when it started. Anybody on the LAN can read them.
 const ANNOUNCED: [ConditionKind; 7] = [
     ConditionKind::OtherCluster,
@@ -142,7 +140,7 @@ fn clock_trouble(node: &Node) -> Option<Condition> {
     let date = node.clock.now().strftime("%Y-%m-%d");
     Some(Condition::new(
         ConditionKind::Clock,
-        format!("{WRONG_CLOCK}: it says {date}"),
+        format!("this board's clock may be wrong: it says {date}"),
     ))
 }
 
@@ -176,14 +174,8 @@ mod tests {
         let peers = [
             peer("n2", "", "line 3: boards = 0"),
             peer("n3", "clock", "any words"),
-            peer("n4", "settings", WRONG_CLOCK),
+            peer("n4", "settings", "this board's clock may be wrong"),
         ];
         assert_eq!(wrong_clocks(&peers), [NodeId::from("n3")].into());
-    }
-
-    #[test]
-    fn texts_that_1af505fb_reads_are_unchanged() {
-        assert_eq!(WRONG_CLOCK, "this board's clock may be wrong");
-        assert_eq!(crate::join_requests::MEMBER, "a cluster that is there already");
     }
 }

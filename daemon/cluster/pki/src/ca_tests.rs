@@ -72,7 +72,7 @@ fn a_request_with_a_wrong_signature_is_refused() {
     assert!(error.contains("signature"), "{error}");
 }
 
-/// Release 1af505fb signs no other request, and rcgen's default curve differs between its versions.
+/// rcgen's default curve differs between its versions.
 #[test]
 fn a_new_key_is_p256_and_signs_its_request_with_sha256() {
     let (key, request) = new_key().unwrap();

@@ -53,7 +53,7 @@ pub use apps::app_statuses;
 pub use dependencies::dependency_cycle;
 pub use draft::{
     Cause, Limits, MAX_NEW_TASKS, NodeReport, NodeVolumes, Part, Plan, PlanCache, Reason, Reports,
-    StepReport, parts, with_unstored,
+    StepReport, parts,
 };
 pub use local_volumes::{DataWait, data_waits};
 pub use operations::{

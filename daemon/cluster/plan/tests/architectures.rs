@@ -89,13 +89,15 @@ fn a_task_waits_for_the_only_node_that_may_run_its_image_even_without_history() 
 }
 
 #[test]
-fn a_release_that_would_drop_a_tasks_options_does_not_get_the_task() {
+fn a_release_that_would_run_a_task_wrongly_does_not_get_the_task() {
     let mut simulated = SimulatedCluster::new(2, 1);
-    simulated.edit_node(2, |node| node.description.protocol = Some(model::Protocol::V1));
-    create(
-        &mut simulated,
-        "global image=ok label:bramble.privileged=true label:bramble.reach=internet",
-    );
+    simulated.edit_node(2, |node| node.description.protocol = Some(model::Protocol::V2));
+    create(&mut simulated, "global image=ok");
+    let mut service = simulated.service("web").unwrap();
+    let mount = serde_json::json!([{ "Type": "image", "Source": "tools", "Target": "/tools" }]);
+    let container = service.spec.task_template.container_spec.as_mut().unwrap();
+    container.mounts = serde_json::from_value(mount).unwrap();
+    simulated.commit(Transaction::new().update(service));
     simulated.pass(SOON);
     assert_eq!(
         wanted(&simulated),
@@ -110,7 +112,7 @@ fn a_release_that_would_drop_a_tasks_options_does_not_get_the_task() {
         .collect();
     assert_eq!(
         errors,
-        ["no suitable node (release too old for this combination of bramble labels on 1 node)"]
+        ["no suitable node (release too old for mounts of images on 1 node)"]
     );
 }
 

@@ -71,7 +71,7 @@ fn wired_cool_boards_with_a_good_disk_go_before() {
 #[test]
 fn a_node_that_cannot_read_replicated_volumes_is_not_promoted() {
     let mut simulated = founded(4);
-    simulated.edit_node(2, |node| node.description.protocol = Some(model::Protocol::V0));
+    simulated.edit_node(2, |node| node.description.protocol = Some(model::Protocol::V1));
     assert_eq!(promoted(&mut simulated), ["board-2", "board-3"]);
     volumes::create(&mut simulated, "db", &[]);
     assert_eq!(promoted(&mut simulated), ["board-3", "board-4"]);

@@ -199,12 +199,9 @@ fn act(simulated: &mut SimulatedCluster, words: &[&str]) {
                 node.lan_since = Some(now);
             });
         }
-        ["release", board, which] => simulated.edit_node(number(board), |node| {
-            node.description.protocol = Some(if *which == "new" {
-                Protocol::CURRENT
-            } else {
-                Protocol::V1
-            });
+        ["trial", board, is_on_trial] => simulated.edit_node(number(board), |node| {
+            let trial = (model::TRIAL_LABEL.to_owned(), "true".to_owned());
+            node.description.engine.labels = (*is_on_trial == "yes").then(|| [trial].into());
         }),
         ["wireguard", board, has] => {
             let key = (*has == "yes").then_some(WireguardKey([7; 32]));

@@ -124,7 +124,7 @@ fn a_cancelled_or_failed_move_ends_with_its_part() {
         "a stopped program is shown as running"
     );
     disks::request(&mut home.simulated, |one| {
-        controlapi::operations::cancel(&one.view, &one.reports, &id, one.now)
+        controlapi::operations::cancel(&one.view, &id, one.now)
     })
     .unwrap();
     assert!(home.follow(&id).unwrap_err().starts_with("cancelled"));
@@ -181,7 +181,7 @@ fn an_app_runs_while_its_volumes_are_copied_and_stops_once_for_all_of_them() {
     home.pass(20);
     assert_eq!((in_phase(home, Phase::Syncing), running(home)), (2, [0; 3]));
     disks::request(&mut home.simulated, |one| {
-        controlapi::operations::cancel(&one.view, &one.reports, &id, one.now)
+        controlapi::operations::cancel(&one.view, &id, one.now)
     })
     .unwrap();
     assert!(home.follow(&id).unwrap_err().starts_with("cancelled"));

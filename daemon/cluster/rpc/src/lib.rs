@@ -19,7 +19,6 @@ pub mod parts;
 mod pool;
 mod probe;
 mod protocol;
-mod refusal;
 mod reserved;
 mod segments;
 mod server;

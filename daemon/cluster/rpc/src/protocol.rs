@@ -1,7 +1,7 @@
 //! Asks another board for its protocol version.
 
+use crate::proto::VersionCall;
 use crate::proto::membership_client::MembershipClient;
-use crate::proto::{CompareCall, VersionCall};
 use model::Protocol;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
@@ -11,19 +11,9 @@ use tonic::{Code, Status};
 /// # Errors
 /// If the board does not answer.
 pub async fn ask_protocol(channel: Channel) -> Result<Protocol, Status> {
-    let mut client = MembershipClient::new(channel);
-    match client.version(VersionCall {}).await {
-        Ok(reply) => return Ok(Protocol(reply.into_inner().protocol)),
-        Err(status) if status.code() != Code::Unimplemented => return Err(status),
-        Err(_) => {}
-    }
-    // Versions 0 and 1 lack that call. `Compare` came with version 1, and changes nothing.
-    let Err(status) = client.compare(CompareCall {}).await else {
-        return Ok(Protocol::V1);
-    };
-    match status.code() {
-        Code::Unimplemented => Ok(Protocol::V0),
-        Code::PermissionDenied | Code::Unauthenticated => Ok(Protocol::V1),
-        _ => Err(status),
+    match MembershipClient::new(channel).version(VersionCall {}).await {
+        Ok(reply) => Ok(Protocol(reply.into_inner().protocol)),
+        Err(status) if status.code() == Code::Unimplemented => Ok(Protocol::V1),
+        Err(status) => Err(status),
     }
 }

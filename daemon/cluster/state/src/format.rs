@@ -60,8 +60,8 @@ impl Format {
     pub fn is_read_by(self, node: &Node) -> bool {
         let since = match self {
             Self::First => return true,
-            Self::ReplicatedVolumes => Protocol::V1,
-            Self::Operations
+            Self::ReplicatedVolumes
+            | Self::Operations
             | Self::PortRanges
             | Self::ReplacedKeys
             | Self::ImageNames

@@ -3,7 +3,6 @@
 use crate::Backend;
 use appliance::conditions::Source;
 use controlapi::conditions::{self, Unknown};
-use model::errdefs;
 use model::{Condition, ConditionKind, NodeId};
 use node::statedir::set_aside::{self, Reason};
 use node::{LocalNodeState, Node, neighbours};
@@ -98,13 +97,7 @@ impl Backend {
         if self.is_untrusted().await {
             return Ok(vec![Unknown::NotTrusted.condition()]);
         }
-        match self.peers().call(Target::Leader, calls::conditions()).await {
-            Err(Error::Because(errdefs::Reason::UnknownRoute, _)) => {
-                let nodes = self.peers().call(Target::Leader, calls::nodes()).await?;
-                Ok(conditions::of_earlier_leader(&nodes))
-            }
-            answer => answer,
-        }
+        self.peers().call(Target::Leader, calls::conditions()).await
     }
 
     /// Updates the conditions that are found in files of the card.

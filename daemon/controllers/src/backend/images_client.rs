@@ -2,7 +2,6 @@
 
 use crate::Backend;
 use async_trait::async_trait;
-use containers::Cluster as _;
 use exec::Error;
 use futures::StreamExt as _;
 use images::{ContentRef, ContentStream, Held, Neighbour, Neighbours, Route, SharedImage, Turn};
@@ -74,33 +73,13 @@ impl Backend {
     /// The boards that may be asked for images.
     async fn image_boards(&self) -> Vec<Board> {
         if let Some(boards) = self.boards_that_are_up().await {
-            return self.with_trust(boards).await;
+            return boards;
         }
         let manager = self.node.manager.borrow().clone();
         match &manager {
             Some(manager) => boards_of(manager),
             None => self.boards_on_lan(),
         }
-    }
-
-    /// Adds which boards are trusted, which a leader of protocol 1 does not report. A worker that gets no list of nodes knows only the managers.
-    async fn with_trust(&self, mut boards: Vec<Board>) -> Vec<Board> {
-        if boards.iter().all(|board| board.trusted.is_some()) {
-            return boards;
-        }
-        let members = tokio::time::timeout(LEADER_TIMEOUT, self.members()).await;
-        let members = members.ok().and_then(Result::ok).unwrap_or_default();
-        let mut trusted = candidates::managers_by_id(&self.node);
-        trusted.extend(
-            members
-                .iter()
-                .filter(|node| node.is_trusted())
-                .map(|node| node.id.to_string()),
-        );
-        for board in &mut boards {
-            board.trusted = Some(trusted.contains(&board.node));
-        }
-        boards
     }
 
     /// The members that a worker knows by itself. Announcements prove no trust, so only managers have it.

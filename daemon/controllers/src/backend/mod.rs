@@ -21,7 +21,7 @@ mod volumes;
 pub(crate) mod worker;
 
 pub use images_server::ImagesService;
-pub use peers::{ContainersService, ForwardedRequests};
+pub use peers::ForwardedRequests;
 
 use crate::Backend;
 use async_trait::async_trait;

@@ -1,7 +1,7 @@
 //! Images that a board's services need, as managers know them.
 
 use crate::Backend;
-use controlapi::node_images::{images_of_copies, references};
+use controlapi::node_images::images_of_copies;
 use exec::Error;
 use manager::Manager;
 use model::NodeId;
@@ -33,7 +33,6 @@ impl Backend {
 pub(crate) fn needed_by(manager: &Manager, node: &NodeId) -> NeededImagesReply {
     let view = manager.store().view();
     NeededImagesReply {
-        names: references(&view).images.into_iter().collect(),
         of_copies: images_of_copies(&view, node),
     }
 }

@@ -2,9 +2,7 @@
 
 use crate::config::Config;
 use crate::{memory, oci};
-use model::{
-    EngineDescription, NodeDescription, Platform, PluginDescription, Protocol, Resources, TRIAL_LABEL,
-};
+use model::{EngineDescription, NodeDescription, Platform, PluginDescription, Protocol, Resources};
 use volumes::Volumes;
 
 /// Describes this board.
@@ -44,8 +42,6 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
         mesh_ipv6: false,
         lan: None,
         protocol: Some(Protocol::CURRENT),
-        renumbers: true,
-        reads_volumes: !labels.contains_key(TRIAL_LABEL),
         chosen_ports: config.chosen_ports.clone(),
         join_key_id: None,
         no_replication: None,

@@ -8,6 +8,7 @@ macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident = $name:literal, $severity:ident;)*) => {
         /// The kind of a condition. Of one subject's conditions of equal severity, the earlier kind is listed first.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[cfg_attr(test, derive(schemars::JsonSchema))]
         pub enum ConditionKind {
             $($(#[$doc])* #[serde(rename = $name)] $kind,)*
             /// A kind that only newer releases know, or a problem that an earlier release reports as a sentence.
@@ -116,8 +117,6 @@ kinds! {
     PortBlocked = "port-blocked", Warning;
     /// Other boards are behind a router, which mDNS names don't cross.
     LocalNames = "local-names", Hint;
-    /// The board's release is too old for the cluster's ranges of published ports.
-    RangesUnserved = "ranges-unserved", Warning;
     /// The board has containers that the store does not list.
     UnlistedContainers = "unlisted-containers", Warning;
     /// The board waits for a manager to say whether a volume is replicated.

@@ -170,7 +170,6 @@ impl Agent {
             "Resources": { "NanoCPUs": 4_000_000_000_u64, "MemoryBytes": 1 << 30 },
             "Engine": { "EngineVersion": env!("CARGO_PKG_VERSION") },
             "BrambleProtocol": Protocol::CURRENT,
-            "BrambleRenumbers": true,
         }))?;
         Ok((tls, description))
     }
@@ -193,7 +192,6 @@ impl Agent {
             listen: format!("{}:{PORT}", self.address),
             known: rpc::encode(&self.tasks),
             takes_changes: true,
-            takes_parts: true,
             time_ms: Timestamp::now().as_millisecond(),
             ..Default::default()
         };

@@ -83,7 +83,7 @@ impl Containers {
     ) -> Result<bool, Error> {
         let (names, short) = (self.cluster.view().await?.image_names(), familiar(name));
         let stored = names.names.get(&short);
-        let counts = |image: &BoardImage| names.admits(&short, &image.claim());
+        let counts = |image: &BoardImage| names.admits(&short, &image.claim);
         let platform = new.standalone.platform.clone();
         let suits = |image: BoardImage| for_platform(image, platform.as_ref());
         let image = match asked.filter(counts).and_then(suits) {
@@ -99,7 +99,7 @@ impl Containers {
                     )));
                 }
                 let all = all.into_iter().filter_map(suits).chain(asked);
-                match all.max_by_key(BoardImage::claim) {
+                match all.max_by_key(|image| image.claim.clone()) {
                     Some(image) => image,
                     None => return Ok(false),
                 }

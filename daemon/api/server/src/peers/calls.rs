@@ -65,11 +65,6 @@ pub fn nodes() -> Call<Vec<Node>> {
     Call::new(Method::GET, "/nodes").list(MAX_LIST)
 }
 
-/// All services.
-pub fn services() -> Call<Vec<Service>> {
-    Call::new(Method::GET, "/services").list(MAX_LIST)
-}
-
 /// The reply to [`cluster_info`].
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]

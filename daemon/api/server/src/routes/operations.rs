@@ -50,7 +50,6 @@ pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
         .route(STEPS, post(perform))
         .route("/bramble/board/changes/{volume}", post(changes))
-        .route("/bramble/board/moves", post(earlier_move))
 }
 
 async fn find(state: &ApiState, id: &str) -> Result<Operation, Error> {
@@ -129,10 +128,4 @@ async fn changes(
     let has = incoming(request.into_body());
     let changes = state.backend.volume_changes(&volume, has).await?;
     Ok(Response::new(body::stream(changes)))
-}
-
-/// The command of the release before drives a move by itself, which loses files if it dies at the wrong moment.
-async fn earlier_move() -> HttpError {
-    let text = "this board has a newer release, in which the managers move volumes: update all boards (bramble update), then try again";
-    HttpError(Error::Conflict(text.to_owned()))
 }

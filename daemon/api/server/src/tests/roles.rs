@@ -55,14 +55,14 @@ async fn deployers_bring_back_no_access_to_boards() {
     }
 }
 
-/// Volume `far` is a folder of the other board, which has an earlier release: it would give the volume to any task.
+/// Volume `far` is a folder of the other board. Boards check the names that templates yield.
 #[tokio::test]
 async fn deployers_name_no_reserved_volume() {
     for (source, is_open) in [
         ("data", true),
         ("data-{{.Task.Slot}}", true),
         ("far", false),
-        ("{{.Service.Name}}", false),
+        ("{{.Service.Name}}", true),
         ("bramble-buildkit-2", false),
     ] {
         let mount = serde_json::json!({ "Type": "Volume", "Source": source, "Target": "/x" });

@@ -6,12 +6,10 @@ mod init;
 mod key;
 mod list;
 mod lost;
-mod older_leader;
 mod restore;
 mod restore_app;
 mod restore_cluster;
 mod restore_lost;
-mod restore_steps;
 mod run;
 mod schedule;
 

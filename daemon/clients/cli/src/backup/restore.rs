@@ -1,21 +1,20 @@
 //! The options of `bramble restore` for backups, and `--volume`, which restores a volume or one of its files.
 
 use super::access::S3Options;
-use super::restore_steps::{restore_at, tell_problems, warn_of_defects};
-use super::{older_leader, restore_app, restore_cluster, restore_lost, snapshots};
+use super::{restore_app, restore_cluster, restore_lost, snapshots};
 use crate::operation::carry_out;
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use client::{ApiClient, Upload};
 use model::{BACKUP_WORK_ROUTE, BackupPlace, LocalVolume, Node, OperationSpec};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::fs::File;
 use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use tokio::signal::unix::{SignalKind, signal};
-use workflows::backup::Settings;
 use workflows::backup::restore::{Wanted, choose, locate};
 use workflows::backup::snapshots::read_request;
+use workflows::backup::{Settings, Snapshot};
 
 /// Options of `bramble restore` for backups.
 #[derive(Args)]
@@ -137,12 +136,7 @@ async fn run(arguments: &Restore) -> anyhow::Result<()> {
         .snapshot
         .map_or_else(|| listing.candidates(), |_| listing.snapshots.clone());
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
-    let volumes: Vec<LocalVolume> = match api_client.get("/bramble/local-volumes").await {
-        Err(error) if client::is_unknown_route(&error) => {
-            older_leader::local_volumes(&api_client, &nodes, [source, name]).await?
-        }
-        listed => listed?,
-    };
+    let volumes: Vec<LocalVolume> = api_client.get("/bramble/local-volumes").await?;
     let local = |name: &str| volumes.iter().find(|volume| volume.name == name);
     let (snapshot, copy) = choose(&wanted, &all, local(source), &nodes)?;
     warn_of_defects(snapshot, &all);
@@ -151,32 +145,33 @@ async fn run(arguments: &Restore) -> anyhow::Result<()> {
         return write_file(&api_client, &request, arguments.output.as_deref()).await;
     }
     let (spec, node) = locate(&api_client, &wanted, (snapshot, copy), &volumes, &nodes).await?;
-    let is_whole = perform(&api_client, &settings, spec).await?;
+    let ended = carry_out(&api_client, &OperationSpec::Restore(spec)).await?;
     println!(
         "{name} is on {}, as it was at {} on {}",
         node.description.hostname, snapshot.time, snapshot.host
     );
     ensure!(
-        is_whole,
+        ended.status.error.is_none(),
         "{name} lacks the files listed above: see bramble backup ls for other backups"
     );
     Ok(())
 }
 
-/// Returns false if files are lost.
-async fn perform(api_client: &ApiClient, settings: &Settings, spec: model::Restore) -> anyhow::Result<bool> {
-    match carry_out(api_client, &OperationSpec::Restore(spec.clone())).await {
-        Err(error) if client::is_unknown_route(&error) => {}
-        ended => return Ok(ended?.status.error.is_none()),
+/// Warns of defects in the chosen backup, and in later backups that were skipped.
+fn warn_of_defects(snapshot: &Snapshot, all: &[Snapshot]) {
+    let of_volume = all
+        .iter()
+        .filter(|one| one.path == snapshot.path && one.host == snapshot.host);
+    for one in of_volume.skip_while(|one| one.id != snapshot.id) {
+        let Some(defect) = one.defect() else { continue };
+        let (id, time) = (one.id.get(..8).unwrap_or_default(), &one.time);
+        match one.id == snapshot.id {
+            true => eprintln!("The backup from {time} is {defect}. See bramble backup ls for other backups"),
+            false => {
+                eprintln!("A later backup, from {time}, is {defect}. To use it anyway, pass --snapshot {id}")
+            }
+        }
     }
-    let more = json!({
-        "Snapshot": spec.snapshot, "Path": format!("/volumes/{}", spec.source), "Volume": spec.volume, "Replace": spec.replace,
-        "Partial": spec.partial,
-    });
-    let path = format!("/bramble/nodes/{}/backup", spec.node);
-    let request = settings.request("restore", more);
-    let restored = restore_at(api_client, &path, &spec.volume, &request).await?;
-    Ok(tell_problems(&restored))
 }
 
 async fn write_file(api_client: &ApiClient, request: &Value, output: Option<&Path>) -> anyhow::Result<()> {

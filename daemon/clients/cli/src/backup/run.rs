@@ -1,6 +1,6 @@
 //! `bramble backup` and `bramble backup check`: they start an operation, and follow it.
 
-use super::{Backup, older_leader, snapshots};
+use super::{Backup, snapshots};
 use crate::operation::{Cancelled, carry_out};
 use client::ApiClient;
 use model::OperationSpec;
@@ -33,12 +33,9 @@ async fn save_to(api_client: &ApiClient, settings: &Settings, backup: &Backup) -
         nightly: backup.scheduled,
         place: settings.place,
     };
-    match carry_out(api_client, &OperationSpec::Backup(spec.clone())).await {
-        Err(error) if client::is_unknown_route(&error) => {
-            older_leader::back_up(api_client, settings, &spec).await
-        }
-        ended => ended.map(drop),
-    }
+    carry_out(api_client, &OperationSpec::Backup(spec))
+        .await
+        .map(drop)
 }
 
 pub(super) async fn check(api_client: &ApiClient) -> anyhow::Result<()> {

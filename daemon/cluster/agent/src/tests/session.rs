@@ -299,7 +299,6 @@ async fn networks_that_can_not_be_read_end_no_session() {
     serving.abort();
 }
 
-/// The test's leader lacks the service `Membership`, so without a version it is one of protocol 0.
 #[tokio::test(flavor = "multi_thread")]
 async fn assignments_of_a_leader_whose_protocol_is_too_far_away_are_not_taken() {
     let (_dir, _, worker) = open_new().await;

@@ -20,7 +20,7 @@ pub use rules::{Observation, Timers};
 use model::alert::{
     AlertFallback, AlertLog, AlertSpec, AlertStatus, Alerting, PING, PingStatus, TargetStatus,
 };
-use model::{Hidden, Node, NodeRole, Protocol, Subject};
+use model::{Hidden, Node, NodeRole, Subject};
 use state::View;
 use url::Url;
 
@@ -51,7 +51,7 @@ pub fn log(view: &View) -> AlertLog {
 pub fn fallback(view: &View) -> Option<AlertFallback> {
     stored(view).filter(|stored| !stored.spec.targets.is_empty())?;
     let cluster = view.cluster()?;
-    let may_send = |node: &&Node| node.protocol() >= Protocol::V2 && node.is_trusted_by(Some(cluster));
+    let may_send = |node: &&Node| node.is_trusted_by(Some(cluster));
     let nodes = view.nodes().map(|node| &**node).filter(may_send);
     let (managers, workers): (Vec<&Node>, Vec<&Node>) =
         nodes.partition(|node| node.membership.role == NodeRole::Manager);

@@ -4,6 +4,7 @@ use model::ConditionKind::{
     self, AlertFailed, AppUpdateAvailable, AppUpdateFailed, BoardDown, Full, Hot, NoSession, ReadOnly,
     SetAside, TasksFailing, VolumeFull, WaitsForData,
 };
+use model::Protocol;
 use model::alert::{AlertMessage, AlertOptions, AlertPing, AlertTarget, MessageStatus, TargetKind};
 use model::errdefs::Error;
 use model::{Cluster, Condition, Severity, SubjectKind, Timestamp};
@@ -422,7 +423,6 @@ fn cluster_of(nodes: &[(&str, NodeRole, Protocol)], has_autolock: bool) -> View 
 fn the_managers_and_two_trusted_workers_can_send_without_a_leader() {
     let worker = |id| (id, NodeRole::Worker, Protocol::CURRENT);
     let nodes = [
-        ("a-old", NodeRole::Worker, Protocol::V1),
         worker("a-token"),
         worker("b"),
         worker("c"),

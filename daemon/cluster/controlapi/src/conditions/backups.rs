@@ -48,11 +48,10 @@ pub(super) fn conditions(cluster: &ClusterView) -> impl Iterator<Item = Conditio
 fn left_out(cluster: &ClusterView) -> Vec<(Arc<Node>, Vec<String>)> {
     let (view, stored) = (&cluster.view, cluster.view.cluster().map(|cluster| &**cluster));
     let untrusted = view.nodes().filter(|node| !node.is_trusted_by(stored));
-    let local = plan::with_unstored::<LocalVolume>(view, &cluster.reports.unstored);
     let all = untrusted.map(|node| {
         (
             node.clone(),
-            plan::volumes_saved_by(&node.id, local.values(), view.volumes()),
+            plan::volumes_saved_by(&node.id, view.local_volumes(), view.volumes()),
         )
     });
     all.filter(|(_, names)| !names.is_empty()).collect()
@@ -167,7 +166,6 @@ fn of_unsaved_volumes(
     place: BackupPlace,
     left_out: &[(Arc<Node>, Vec<String>)],
 ) -> Option<Condition> {
-    let local = plan::with_unstored::<LocalVolume>(&cluster.view, &cluster.reports.unstored);
     let has_files = |volume: &LocalVolume| {
         !volume.is_folder()
             && !is_of_rehearsal(&volume.name)
@@ -175,7 +173,7 @@ fn of_unsaved_volumes(
                 .primary()
                 .is_some_and(|copy| copy.contents == Contents::Files)
     };
-    let local = local.values().filter(|volume| {
+    let local = cluster.view.local_volumes().filter(|volume| {
         has_files(volume) && [&volume.last_backup, &volume.second_backup][place as usize].is_none()
     });
     let replicated = cluster.view.volumes().filter(|volume| {

@@ -1,10 +1,9 @@
 //! Conditions of boards: those that they report, and those that only the leader sees.
 
-use super::Unknown;
 use crate::ClusterView;
 use crate::nodes::successor_advice;
 use crate::standby;
-use model::{Condition, ConditionKind, Node, NodeState, Protocol, Severity, Subject, Timestamp, UPDATING};
+use model::{Condition, ConditionKind, Node, NodeState, Severity, Subject, Timestamp, UPDATING};
 
 /// The time for which a board that is being updated may be away, in seconds.
 const RESTART_LIMIT: i64 = 15 * 60;
@@ -30,7 +29,7 @@ fn of_board(cluster: &ClusterView, node: &Node) -> Vec<Condition> {
     let mut found = cluster.node_conditions.get(&node.id).cloned().unwrap_or_default();
     // The heartbeat that delivered this condition disproves it.
     found.retain(|condition| condition.kind != ConditionKind::NoSession);
-    // Boards of earlier releases report nothing but their ailment.
+    // A session begins with the board's ailment, before the first heartbeat lists its conditions.
     if let Some(unfit) = &report.unfit
         && !found.iter().any(|condition| condition.blocks_scheduling)
     {
@@ -46,13 +45,6 @@ fn of_board(cluster: &ClusterView, node: &Node) -> Vec<Condition> {
         let message = "the leader can't reach this manager, so its vote does not count";
         let condition = Condition::new(ConditionKind::ManagerUnreachable, message).since(since);
         found.push(condition.advise("check that no firewall blocks its port 2377"));
-    }
-    let services = cluster.view.services().map(|service| &**service);
-    if node.protocol() < Protocol::V2 && !model::ranges_fit_unfolded(services) {
-        let message = "its release is too old for this many published ports: it does not serve port ranges";
-        found.push(
-            Condition::new(ConditionKind::RangesUnserved, message).advise("update it: \"bramble update\""),
-        );
     }
     found
 }
@@ -93,23 +85,4 @@ fn restarting() -> Condition {
     Condition::new(ConditionKind::BoardDown, "the board restarts for its update")
         .with_severity(Severity::Hint)
         .advise("this takes a few minutes. If the board does not come back, check its console")
-}
-
-/// The conditions that the nodes in an earlier release's `GET /nodes` show.
-pub fn of_earlier_leader(nodes: &[Node]) -> Vec<Condition> {
-    let of_node = |node: &Node| {
-        let condition = match (node.status.state, &node.status.message) {
-            (NodeState::Down, _) if node.spec.labels.contains_key(UPDATING) => restarting(),
-            (NodeState::Down, _) => down(),
-            // The only message of a node that is up is its ailment.
-            (NodeState::Ready, Some(ailment)) => Condition {
-                blocks_scheduling: true,
-                ..Condition::new(ConditionKind::Other, ailment)
-            },
-            _ => return None,
-        };
-        Some(condition.about(Subject::board(node)))
-    };
-    let of_nodes = nodes.iter().filter_map(of_node);
-    of_nodes.chain([Unknown::EarlierLeader.condition()]).collect()
 }

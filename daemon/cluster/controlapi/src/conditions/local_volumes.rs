@@ -2,10 +2,10 @@
 
 use crate::ClusterView;
 use model::{
-    Condition, ConditionKind, Contents, LocalCopy, LocalVolume, Operation, Service, Severity, Subject,
-    SubjectKind, first_names,
+    Condition, ConditionKind, Contents, LocalCopy, LocalVolume, Service, Severity, Subject, SubjectKind,
+    first_names,
 };
-use plan::{DataWait, data_waits, with_unstored};
+use plan::{DataWait, data_waits};
 use rand::Rng;
 
 /// Services that wait for data: its board is lost, or the data can't move to a board that may run them.
@@ -32,13 +32,16 @@ pub(super) fn waits(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition>
 
 /// Conflicting and superseded copies.
 pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
-    let volumes = with_unstored::<LocalVolume>(&cluster.view, &cluster.reports.unstored);
-    let operations = with_unstored::<Operation>(&cluster.view, &cluster.reports.unstored);
     let mut all = Vec::new();
-    for volume in volumes.values() {
+    for volume in cluster.view.local_volumes() {
         // A volume is on two boards while it moves, and until the boards have reported the move.
         let is_arriving = volume.copies.iter().any(|copy| copy.arrived_at.is_some());
-        if is_arriving || operations.values().any(|operation| operation.locks(&volume.name)) {
+        if is_arriving
+            || cluster
+                .view
+                .operations()
+                .any(|operation| operation.locks(&volume.name))
+        {
             continue;
         }
         let superseded = volume

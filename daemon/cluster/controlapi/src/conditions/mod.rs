@@ -12,7 +12,7 @@ mod releases;
 mod replicated_volumes;
 mod services;
 
-pub use boards::{of_boards, of_earlier_leader};
+pub use boards::of_boards;
 
 use crate::ClusterView;
 use model::{Condition, ConditionKind, NodeId, Severity, Subject, Timestamp};
@@ -80,8 +80,6 @@ pub enum Unknown {
     NoLeader,
     /// The board is a worker that may not ask about the cluster.
     NotTrusted,
-    /// The leader runs a release without conditions.
-    EarlierLeader,
 }
 
 impl Unknown {
@@ -97,11 +95,6 @@ impl Unknown {
                 Severity::Hint,
                 "this worker may not query the cluster, so only its own conditions are shown",
                 "ask a manager",
-            ),
-            Self::EarlierLeader => (
-                Severity::Hint,
-                "the leader runs an earlier release, so services, volumes and backups are not checked",
-                "update all boards",
             ),
         };
         let condition = Condition::new(ConditionKind::Incomplete, message).about(Subject::cluster());

@@ -171,21 +171,6 @@ fn a_board_of_an_earlier_release_shows_its_ailment() {
 }
 
 #[test]
-fn a_leader_of_an_earlier_release_shows_boards_that_are_down_or_unfit() {
-    let nodes = json!([
-        { "ID": "n1", "Status": { "State": "ready" } },
-        { "ID": "n2", "Status": { "State": "ready", "Message": "hot: 82 °C; no new tasks" } },
-        { "ID": "n3", "Status": { "State": "down", "Message": "heartbeat failure" } },
-    ]);
-    let found = of_earlier_leader(&serde_json::from_value::<Vec<Node>>(nodes).unwrap());
-    let found: Vec<_> = found
-        .iter()
-        .map(|one| (one.kind, one.subject.id.as_str()))
-        .collect();
-    assert_eq!(found, [(Other, "n2"), (BoardDown, "n3"), (Incomplete, "")]);
-}
-
-#[test]
 fn a_board_that_restarts_for_an_update_is_a_hint_until_it_stays_away() {
     let mut cluster = Cluster::new();
     let node = json!({ "ID": "n4", "Spec": { "Labels": { "bramble.updating": "active" } } });
@@ -470,21 +455,6 @@ fn a_volume_that_is_being_moved_has_no_twins() {
     });
     cluster.change(|all| _ = all.create(model::Operation::new("o1".into(), spec, String::new(), at(0))));
     assert!(!cluster.kinds(0).contains(&VolumeTwins));
-}
-
-#[test]
-fn a_board_whose_release_cannot_serve_the_ranges_of_ports_is_named() {
-    for (following, boards) in [(10_000, 0), (30_000, 3)] {
-        let mut cluster = Cluster::new();
-        let ports = json!([{ "TargetPort": 10_000, "PublishedPort": 10_000, "BrambleFollowing": following }]);
-        let service = json!({ "ID": "s", "Endpoint": { "Ports": ports } });
-        cluster.change(|all| _ = all.create(serde_json::from_value::<model::Service>(service).unwrap()));
-        let kinds = cluster.kinds(0);
-        assert_eq!(
-            kinds.iter().filter(|kind| **kind == RangesUnserved).count(),
-            boards
-        );
-    }
 }
 
 #[test]

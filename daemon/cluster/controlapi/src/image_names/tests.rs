@@ -1,5 +1,6 @@
 use super::*;
 use model::NodeRole;
+use model::Protocol;
 
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()

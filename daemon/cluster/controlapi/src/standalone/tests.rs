@@ -329,7 +329,7 @@ fn a_name_is_taken_once_by_services_and_containers() {
 }
 
 #[test]
-fn a_name_conflict_has_the_words_that_1af505fb_reads() {
+fn a_name_conflict_has_dockers_words() {
     let (view, _) = run(&cluster(), "c1", &[]).unwrap();
     let refused = run(&view, "c1", &[]).unwrap_err();
     assert!(

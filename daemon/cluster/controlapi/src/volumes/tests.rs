@@ -107,14 +107,14 @@ fn a_volume_that_no_board_can_hold_is_refused_with_the_most_that_there_is() {
 #[test]
 fn while_a_manager_runs_the_release_before_there_are_no_volumes() {
     let (view, reports) = cluster();
-    let old = edited(&view, "n1", |node| node.description.protocol = Some(Protocol::V0));
+    let old = edited(&view, "n1", |node| node.description.protocol = Some(Protocol::V1));
     let refused = made(&old, &reports, spec("db", "")).unwrap_err();
     assert!(
         refused.starts_with("board board-1 keeps the store and runs an older release"),
         "{refused}"
     );
     // It may be a worker.
-    let old = edited(&view, "n2", |node| node.description.protocol = Some(Protocol::V0));
+    let old = edited(&view, "n2", |node| node.description.protocol = Some(Protocol::V1));
     let promoted = |view: &View| {
         let version = view.node(&"n2".into()).unwrap().meta.version;
         let spec = NodeSpec {

@@ -6,7 +6,6 @@
 #[cfg(test)]
 mod change_tests;
 mod entries;
-mod port_ranges;
 mod topology;
 
 pub(super) use topology::Topology;
@@ -15,7 +14,7 @@ use entries::{Attached, Place, Sight};
 use imbl::OrdMap;
 use model::network_map::{BoardPort, Endpoint, NetworkMap, NetworkMapChange, NetworkService, Overlay, Peer};
 use model::route::Routing;
-use model::{MTU_OPTION, Network, NetworkId, NodeId, Protocol, Task, WireguardKey};
+use model::{MTU_OPTION, Network, NetworkId, NodeId, Task, WireguardKey};
 use state::View;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -35,8 +34,6 @@ pub(super) struct NodeMap {
     ports: Arc<Ports>,
     board_ports: Arc<Vec<BoardPort>>,
     routing: Arc<Routing>,
-    /// Set if the node's release can't read the ranges among the ports: true if they are few enough to be listed port by port.
-    unfolds: Option<bool>,
 }
 
 /// The parts in which two maps of a node differ: as they were, and as they are.
@@ -60,7 +57,7 @@ impl NodeMap {
             .filter_map(|(id, board)| {
                 let mut network = overlay(definition(view, me, id)?, *board)?;
                 network.ingress &= view.network(id).is_some();
-                network.full_packets = network.ingress && network.mtu.is_none() && topology.full_packets;
+                network.full_packets = network.ingress && network.mtu.is_none();
                 Some(network)
             });
         let with_members = |network: Overlay| {
@@ -68,7 +65,6 @@ impl NodeMap {
             (network.id.clone(), (network, members))
         };
         let is_trusted = own.is_some_and(|node| node.is_trusted_by(view.cluster().map(|cluster| &**cluster)));
-        let is_earlier = own.is_none_or(|node| node.protocol() < Protocol::V2);
         Self {
             node: me.clone(),
             key: own.and_then(|node| node.description.wireguard),
@@ -76,40 +72,29 @@ impl NodeMap {
             lans: lans(view, me).map(with_members).collect(),
             ports: topology.ports.clone(),
             board_ports: topology.board_ports.clone(),
-            // An earlier release has no proxy, and needs no keys.
-            routing: match is_earlier {
-                true => Arc::default(),
-                false if is_trusted => topology.routing.clone(),
+            routing: match is_trusted {
+                true => topology.routing.clone(),
                 false => Arc::new(with_own_keys(&topology.routing, view, me)),
             },
-            unfolds: (is_earlier && topology.ports.has_ranges)
-                .then(|| model::ranges_fit_unfolded(view.services().map(|service| &**service))),
         }
     }
 
     /// The map as it is sent at the beginning of a session.
     pub fn whole(&self, number: u64) -> NetworkMap {
         let networks = self.networks.values();
-        let mut network_map = NetworkMap {
+        NetworkMap {
             number,
             networks: networks.map(|network| self.filled(network)).collect(),
             ports: self.ports.everywhere.clone(),
             lans: self.whole_lans(),
             routing: self.routing.clone(),
             ..self.frame()
-        };
-        if let Some(fits) = self.unfolds {
-            port_ranges::for_earlier_release(fits, &mut network_map);
         }
-        network_map
     }
 
     /// The difference from an earlier map of the node, if there is any.
     pub fn since(&self, before: &Self) -> Option<Difference> {
-        let (old, new) = match self.unfolds.or(before.unfolds) {
-            Some(_) => (before.whole(0), self.whole(0)),
-            None => (before.unlike(self), self.unlike(before)),
-        };
+        let (old, new) = (before.unlike(self), self.unlike(before));
         (old != new).then_some(Difference(old, new))
     }
 

@@ -395,25 +395,20 @@ fn a_node_gets_the_names_in_its_networks_on_the_lan() {
 }
 
 #[test]
-fn a_range_is_one_port_and_an_earlier_release_gets_each_port_or_none() {
-    let map = |following, protocol| {
-        let range = |published, target_port, following| PortConfig {
-            target_port,
-            published_port: Some(published),
-            following,
-            ..PortConfig::default()
-        };
-        let (view, reports) = world();
-        let mut task = (**view.task(&"t".into()).unwrap()).clone();
-        task.origin.ports = vec![range(20_050, 20_050, 100)];
-        let mut web = (**view.service(&"web".into()).unwrap()).clone();
-        web.endpoint.ports = Some(vec![range(20_000, 10_000, following)]);
-        let mut node = (**view.node(&"a".into()).unwrap()).clone();
-        node.description.protocol = Some(model::Protocol(protocol));
-        let view = view.apply(2, Transaction::new().update(task).update(web).update(node));
-        of_node(&view.unwrap(), &reports, &"a".into())
+fn a_range_is_one_port() {
+    let range = |published, target_port, following| PortConfig {
+        target_port,
+        published_port: Some(published),
+        following,
+        ..PortConfig::default()
     };
-    let new = map(10_000, 2);
+    let (view, reports) = world();
+    let mut task = (**view.task(&"t".into()).unwrap()).clone();
+    task.origin.ports = vec![range(20_050, 20_050, 100)];
+    let mut web = (**view.service(&"web".into()).unwrap()).clone();
+    web.endpoint.ports = Some(vec![range(20_000, 10_000, 10_000)]);
+    let view = view.apply(2, Transaction::new().update(task).update(web));
+    let new = of_node(&view.unwrap(), &reports, &"a".into());
     assert_eq!((new.ports.len(), new.ports[0].following), (1, 10_000));
     let before_update = &new.networks[0].endpoints[0];
     assert_eq!(
@@ -421,32 +416,14 @@ fn a_range_is_one_port_and_an_earlier_release_gets_each_port_or_none() {
         Some(20_000),
         "it keeps its shift"
     );
-    let earlier = map(10_000, 1);
-    let last = earlier.ports.last().unwrap();
-    assert_eq!(
-        (earlier.ports.len(), last.published, last.target, last.following),
-        (10_001, 30_000, 20_000, 0)
-    );
-    assert_eq!(map(40_000, 1).ports, []);
 }
 
 #[test]
-fn the_mesh_carries_full_packets_unless_a_node_of_an_earlier_release_is_up() {
+fn only_the_mesh_carries_full_packets() {
     let (view, reports) = world();
-    for (protocol, state, expected) in [
-        (2, model::NodeState::Ready, [true, false]),
-        (1, model::NodeState::Ready, [false, false]),
-        (1, model::NodeState::Down, [true, false]),
-    ] {
-        let mut other = node("c", &[]);
-        other.description.engine.engine_version = Some("0.1.0".to_owned());
-        (other.description.protocol, other.status.state) = (Some(model::Protocol(protocol)), state);
-        let mut joined = Transaction::new();
-        joined.create(other);
-        let network_map = of_node(&view.apply(2, &joined).unwrap(), &reports, &"a".into());
-        let found: Vec<bool> = network_map.networks.iter().map(|one| one.full_packets).collect();
-        assert_eq!(found, expected, "{protocol} {state:?}");
-    }
+    let networks = of_node(&view, &reports, &"a".into()).networks;
+    let found: Vec<bool> = networks.iter().map(|one| one.full_packets).collect();
+    assert_eq!(found, [true, false]);
 }
 
 #[test]

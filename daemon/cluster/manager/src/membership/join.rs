@@ -34,7 +34,7 @@ pub(super) async fn join(
     caller: &Caller,
     call: JoinCall,
 ) -> Result<JoinReply, Status> {
-    if let Some(mismatch) = protocol(&call).mismatch(Protocol::CURRENT) {
+    if let Some(mismatch) = Protocol::announced(call.protocol).mismatch(Protocol::CURRENT) {
         return Err(Status::invalid_argument(mismatch.text()));
     }
     let (joiner, now) = (described(caller, &call)?, manager.now());
@@ -71,14 +71,6 @@ pub(super) async fn join(
     let reply = joined.await.map_err(status)?;
     tracing::info!(node = reply.node, board = %call.board, address = joiner.status.addr, "node joined");
     Ok(reply)
-}
-
-/// The joiner's protocol version. Versions 0 and 1 send none; only version 1 sends the board's public key.
-fn protocol(call: &JoinCall) -> Protocol {
-    match call.protocol {
-        0 if !call.board_public.is_empty() => Protocol::V1,
-        version => Protocol(version),
-    }
 }
 
 /// The node that the joiner claims to be.

@@ -115,18 +115,3 @@ fn the_certificate_of_a_replaced_node_is_barred() {
     let change = enter(&view, joiner, &|_| true, Timestamp::default());
     assert_eq!(crate::standing(&view.apply(2, &change).unwrap()).removed, ["w"]);
 }
-
-#[test]
-fn a_joiner_without_a_version_is_recognised_by_its_board_key() {
-    let version = |sent, board_public: &str| {
-        protocol(&JoinCall {
-            protocol: sent,
-            board_public: board_public.to_owned(),
-            ..JoinCall::default()
-        })
-    };
-    assert_eq!(
-        [version(0, ""), version(0, "key"), version(4, "key")],
-        [0, 1, 4].map(Protocol)
-    );
-}

@@ -80,7 +80,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_incompatible_node_stays_up_while_it_retries() {
         let (reported, id) = (ReportedState::new(Clock::system()), NodeId::from("n1"));
-        let mismatch = model::Protocol::V0.mismatch(model::Protocol::CURRENT).unwrap();
+        let mismatch = model::Protocol::V1.mismatch(model::Protocol::CURRENT).unwrap();
         let state_after = async |seconds| {
             for _ in 0..seconds {
                 tokio::time::advance(Duration::from_secs(1)).await;

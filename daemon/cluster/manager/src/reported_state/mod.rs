@@ -271,10 +271,7 @@ impl ReportedState {
         }
         let reports = Arc::make_mut(&mut inner.reports);
         reports.forget_removed_tasks(&before, view);
-        let unstored = &reports.unstored;
-        reports
-            .steps
-            .retain(|id, _| view.operation(id).or_else(|| unstored.operation(id)).is_some());
+        reports.steps.retain(|id, _| view.operation(id).is_some());
         reports
             .unreachable_managers
             .retain(|id, _| view.node(id).is_some());

@@ -1,9 +1,8 @@
-//! Reports for local volumes and operations: the nodes' inventories, the outcomes of steps, and the objects that the store can't take yet.
+//! Reports for local volumes and operations: the nodes' inventories, and the outcomes of steps.
 
 use super::{ReportedState, shortened};
 use model::{MAX_INVENTORY, NodeId, OperationId, StepEvent, VolumeInventory};
 use plan::StepReport;
-use state::{Conflict, Transaction};
 use std::sync::Arc;
 
 /// Notes of one step that are kept.
@@ -53,19 +52,6 @@ impl ReportedState {
         if is_outcome {
             self.touch();
         }
-    }
-
-    /// Changes the objects that only this leader's memory has.
-    ///
-    /// # Errors
-    /// [`Conflict`] as for the store.
-    pub fn apply_unstored(&self, transaction: &Transaction) -> Result<(), Conflict> {
-        let mut inner = self.inner.lock();
-        let unstored = &mut Arc::make_mut(&mut inner.reports).unstored;
-        *unstored = unstored.apply(unstored.index() + 1, transaction)?;
-        drop(inner);
-        self.touch();
-        Ok(())
     }
 }
 

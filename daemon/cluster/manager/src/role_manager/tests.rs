@@ -125,7 +125,7 @@ fn a_manager_that_accepts_no_commits_gets_no_vote_that_the_others_would_need() {
 fn a_node_that_cannot_read_replicated_volumes_does_not_become_a_learner() {
     let steps = |reads_volumes: bool, volumes: bool| {
         let mut newcomer = node("b", MANAGER, Some(2), WORKER);
-        newcomer.description.protocol = reads_volumes.then_some(model::Protocol::V1);
+        newcomer.description.protocol = reads_volumes.then_some(model::Protocol::V2);
         let mut view = view(vec![node("a", MANAGER, Some(1), MANAGER), newcomer]);
         if volumes {
             let mut transaction = Transaction::new();

@@ -1,8 +1,7 @@
 //! Sends the containers and networks of a joining board to the cluster's leader.
 
-use super::{DIAL_TIMEOUT, Joined, Joiner, ask_protocol, leader};
+use super::{DIAL_TIMEOUT, Joined, Joiner, leader};
 use anyhow::bail;
-use model::Protocol;
 use pki::{Expected, Trust};
 use rpc::proto::AdoptCall;
 use rpc::proto::sessions_client::SessionsClient;
@@ -14,15 +13,7 @@ use tonic::{Code, Status};
 /// For the leader to store everything: a thousand containers take a while on a slow card.
 const ADOPTION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The containers and networks of a board.
-pub struct Offer {
-    /// As they are sent.
-    pub messages: Vec<AdoptCall>,
-    /// True if a container publishes a range of ports.
-    pub has_port_ranges: bool,
-}
-
-/// Sends the offer to the managers at `addresses` in turn, following redirects to the leader. Idempotent.
+/// Sends a board's containers and networks to the managers at `addresses` in turn, following redirects to the leader. Idempotent.
 ///
 /// # Errors
 /// If the leader refuses or can't be reached. Nothing has changed on this board then.
@@ -30,7 +21,7 @@ pub async fn hand_over(
     joiner: &Joiner,
     joined: &Joined,
     trust: &Trust,
-    offer: &Offer,
+    offer: &[AdoptCall],
     addresses: &[SocketAddr],
 ) -> anyhow::Result<()> {
     let config = pki::tls::client_config(&joined.identity, Expected::AnyManager, trust, &[rpc::ALPN])?;
@@ -54,15 +45,9 @@ pub async fn hand_over(
     bail!("{}", last.message())
 }
 
-async fn send(channel: Channel, offer: &Offer) -> Result<(), Status> {
-    // A leader of version 1 would keep only the first port of each range.
-    if offer.has_port_ranges && ask_protocol(&channel).await? < Protocol::V2 {
-        return Err(Status::failed_precondition(
-            "a container has a range of ports: update the swarm's managers first (bramble update)",
-        ));
-    }
+async fn send(channel: Channel, offer: &[AdoptCall]) -> Result<(), Status> {
     let mut client = SessionsClient::new(channel);
-    let sent = client.adopt(tokio_stream::iter(offer.messages.clone()));
+    let sent = client.adopt(tokio_stream::iter(offer.to_vec()));
     let answer = tokio::time::timeout(ADOPTION_TIMEOUT, sent).await;
     answer
         .map_err(|_| Status::unavailable("the leader did not adopt the containers in time"))?

@@ -55,13 +55,7 @@ impl Parts {
         let manager = withheld.manager().ok_or_else(not_open)?;
         let brought = manager.joining_board();
         let brought = brought.map_err(|refusal| Error::Unavailable(refusal.to_string()))?;
-        let offer = containers::Offer {
-            messages: adoption::messages(&brought).map_err(|error| failed(error.into()))?,
-            has_port_ranges: brought
-                .containers
-                .iter()
-                .any(|(service, _)| service.has_port_ranges()),
-        };
+        let offer = adoption::messages(&brought).map_err(|error| failed(error.into()))?;
         let joined = joining::join(&joiner, &credential, join.availability, &addresses).await;
         let joined = joined.map_err(failed)?;
         let inputs = containers::hand_over(&joiner, &joined, &self.node.trust, &offer, &addresses).await;

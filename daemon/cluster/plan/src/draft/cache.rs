@@ -8,7 +8,6 @@ mod effects;
 
 use super::address_index::AddressIndex;
 use super::agenda::{Agenda, Subject};
-use super::objects::with_unstored;
 use super::reports::{Reports, must_be_stored, newer};
 use super::task_index::TaskIndex;
 use crate::scheduler::NodeInfo;
@@ -82,7 +81,6 @@ impl PlanCache {
             // Only the quorum's rule and open operations read these two, and both run in every plan.
             leader: _,
             unreachable_managers: _,
-            unstored: _,
             // No rule reads it.
             unheard_standby: _,
         } = &old_reports;
@@ -180,8 +178,8 @@ impl PlanCache {
     /// Returns true if a volume or an operation has changed.
     fn catch_up_volumes(&mut self) -> bool {
         let volumes = ReplicatedVolume::table(&self.view).clone();
-        let local_volumes = with_unstored::<LocalVolume>(&self.view, &self.reports.unstored);
-        let operations = with_unstored::<Operation>(&self.view, &self.reports.unstored);
+        let local_volumes = LocalVolume::table(&self.view).clone();
+        let operations = Operation::table(&self.view).clone();
         let is_changed =
             (&volumes, &local_volumes, &operations) != (&self.volumes, &self.local_volumes, &self.operations);
         (self.volumes, self.local_volumes, self.operations) = (volumes, local_volumes, operations);

@@ -23,7 +23,7 @@ mod writers;
 pub use address_index::Holders;
 pub use agenda::Subject;
 pub use cache::PlanCache;
-pub use objects::{Draft, HostState, MAX_NEW_TASKS, takes_tasks, with_unstored};
+pub use objects::{Draft, HostState, MAX_NEW_TASKS, takes_tasks};
 pub use parts::{Limits, Part, parts};
 pub use reason::{Cause, Reason};
 pub use reports::{NodeReport, NodeVolumes, Reports, StepReport, UNREACHABLE_LIMIT};
@@ -38,8 +38,6 @@ use state::Transaction;
 pub struct Plan {
     /// To be committed, in [`parts`]; empty if all is as it should be.
     pub changes: Transaction,
-    /// To be applied to [`Reports::unstored`].
-    pub unstored: Transaction,
     /// The time to plan again though nothing has happened; never, if absent.
     pub wake_at: Option<Timestamp>,
     /// The reasons, in order: one for each decision.

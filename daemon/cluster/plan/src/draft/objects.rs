@@ -5,14 +5,13 @@
 
 mod apps;
 mod backup_settings;
+mod data;
 mod due;
 mod edits;
 mod finish;
-mod later_kinds;
 mod tasks;
 
 pub use edits::MAX_NEW_TASKS;
-pub use later_kinds::with_unstored;
 
 use crate::draft::time::{SKEW, after, wait};
 use crate::draft::writers::Planner;

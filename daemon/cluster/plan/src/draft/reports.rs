@@ -43,8 +43,6 @@ pub struct Reports {
     pub image_checks: OrdMap<ServiceId, ImageCheck>,
     /// The last look for a new release.
     pub release: Option<Arc<model::ReleaseCheck>>,
-    /// Objects of kinds that the store can't take yet, because a manager of an earlier release could not read them.
-    pub unstored: View,
 }
 
 /// A report on a step of an operation.

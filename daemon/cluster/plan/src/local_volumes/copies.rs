@@ -4,8 +4,7 @@ use super::{data_disks, users};
 use crate::draft::Draft;
 use jiff::SignedDuration;
 use model::{
-    Contents, InventoryEntry, LocalCopy, LocalVolume, MAX_DESCRIBED_VOLUMES, Node, NodeId, NodeState,
-    Protocol, Task, VolumeInventory,
+    Contents, InventoryEntry, LocalCopy, LocalVolume, Node, NodeId, NodeState, Task, VolumeInventory,
 };
 use spec::DataMount;
 use std::collections::BTreeSet;
@@ -17,7 +16,7 @@ const ARRIVAL_GRACE: SignedDuration = SignedDuration::from_mins(1);
 /// What a board says of a volume.
 enum Sighting<'a> {
     Unknown,
-    /// Its description has the name. The board is away, or of a release that says no more.
+    /// Its description has the name. The board is away.
     Listed,
     Absent,
     Present(&'a InventoryEntry),
@@ -31,12 +30,10 @@ pub(super) fn inventory<'a>(draft: &Draft<'a>, node: &Node) -> Option<&'a Volume
 
 fn sighting<'a>(draft: &Draft<'a>, node: &Node, name: &str) -> Sighting<'a> {
     let names = node.description.volumes.as_deref().unwrap_or_default();
-    let says_no_more = node.status.state == NodeState::Ready && node.protocol() < Protocol::V2;
     match inventory(draft, node).map(|inventory| (inventory.volumes.get(name), inventory.is_complete)) {
         Some((Some(entry), _)) => Sighting::Present(entry),
         Some((None, true)) => Sighting::Absent,
         None if names.iter().any(|listed| listed == name) => Sighting::Listed,
-        None if says_no_more && names.len() < MAX_DESCRIBED_VOLUMES => Sighting::Absent,
         Some((None, false)) | None => Sighting::Unknown,
     }
 }
@@ -87,7 +84,7 @@ fn observe_copy(draft: &Draft<'_>, volume: &mut LocalVolume, node: &Node, is_wri
         _ => None,
     };
     let seen = match sighting {
-        Sighting::Listed if is_new || node.protocol() < Protocol::V2 => Some(Contents::Files),
+        Sighting::Listed if is_new => Some(Contents::Files),
         Sighting::Unknown | Sighting::Listed => return,
         Sighting::Absent => None,
         Sighting::Present(entry) => {

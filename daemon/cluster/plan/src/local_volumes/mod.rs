@@ -22,6 +22,7 @@ use crate::draft::{Draft, HostState};
 use model::{Contents, LocalVolume, NodeId, Task, TaskState};
 use spec::DataMount;
 use std::cell::LazyCell;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -90,9 +91,10 @@ fn evidence(draft: &Draft<'_>) -> BTreeMap<String, Evidence> {
         .local_volumes()
         .map(|volume| (volume.name.clone(), Evidence::default()));
     let mut all: BTreeMap<String, Evidence> = known.collect();
+    let is_unstored = !draft.stores_local_volumes();
     for task in draft
         .mounting_tasks()
-        .filter(|task| task.is_wanted() || !task.status.state.is_final())
+        .filter(|task| task.is_wanted() || !task.status.state.is_final() || is_unstored)
     {
         for mount in mounts(draft, task) {
             let evidence = all.entry(mount.name.clone()).or_default();
@@ -126,9 +128,11 @@ fn evidence(draft: &Draft<'_>) -> BTreeMap<String, Evidence> {
     }
     for evidence in all.values_mut() {
         // Of twins that are both in use, the first one becomes the volume: that of a service, and of the oldest.
-        evidence
-            .uses
-            .sort_by_key(|(task, _)| (task.is_standalone(), task.meta.created_at));
+        // Of tasks that were replaced, the newest has the newest data.
+        evidence.uses.sort_by_key(|(task, _)| {
+            let replaced = (!task.is_wanted()).then_some(Reverse(task.meta.created_at));
+            (task.is_standalone(), replaced, task.meta.created_at)
+        });
     }
     all
 }
@@ -149,7 +153,13 @@ fn record(draft: &Draft<'_>, volume: &mut LocalVolume, task: &Task, mount: &Data
     if is_used && copy.contents == Contents::Empty && (mount.is_writable || mount.is_folder()) {
         copy.contents = Contents::Files;
     }
-    if task.is_wanted() && (is_used || !mount.is_folder()) {
+    // Without a stored volume, only a service's earlier tasks tell which twin has its data.
+    let is_only_record = || {
+        let service = draft.service(&task.service_id);
+        service.is_some_and(|service| sharing(draft, service, mount) == Sharing::Single)
+            && !draft.stores_local_volumes()
+    };
+    if (task.is_wanted() || is_only_record()) && (is_used || !mount.is_folder()) {
         users::record(draft, volume, task, mount);
     }
 }

@@ -6,7 +6,7 @@
 //! The lost volume stays until the commit, so its users wait, and a board that returns in time cancels the restore.
 
 use super::replicate::{self, new_volume, volume_id};
-use super::{Next, Outcome, add_note, backups, capable, check_managers, present};
+use super::{Next, Outcome, add_note, backups, check_managers, present};
 use crate::apps::data::is_gone;
 use crate::constraint_enforcer::can_hold;
 use crate::draft::{Draft, takes_tasks};
@@ -75,7 +75,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &RestoreLost) -> Result<String, Str
     backups::check_snapshot_id(&spec.snapshot)?;
     check_managers(draft, Format::Apps)?;
     let node = board(draft, spec, &*lost(draft, spec)?)?;
-    capable(draft, &node)?;
+    present(draft, &node)?;
     Ok(format!("restore the replicated volume {}", spec.volume))
 }
 

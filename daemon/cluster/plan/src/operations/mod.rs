@@ -29,8 +29,8 @@ use crate::draft::{Draft, Subject};
 use crate::{Reason, Reports};
 use jiff::SignedDuration;
 use model::{
-    Node, NodeId, NodeState, Operation, OperationSpec, OperationState, OperationStatus, Phase, Protocol,
-    Step, StepEvent, StepOutput, Task, TaskState, Timestamp,
+    Node, NodeId, NodeState, Operation, OperationSpec, OperationState, OperationStatus, Phase, Step,
+    StepEvent, StepOutput, Task, TaskState, Timestamp,
 };
 use rand::Rng;
 use state::{Format, View};
@@ -123,6 +123,7 @@ pub fn check_operation(
 }
 
 fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String> {
+    check_managers(draft, Format::Operations)?;
     if let Some((volume, other)) = lock_holder(draft, spec.volumes()) {
         let (id, title) = (&other.id, &other.title);
         return Err(format!(
@@ -154,6 +155,10 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String>
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
     fire::boards::welcome(draft);
+    // Scheduled work waits until the store can keep operations.
+    if check_managers(draft, Format::Operations).is_err() {
+        return;
+    }
     let is_open = |operation: &&Arc<Operation>| !is_history(operation);
     for old in draft.operations().filter(is_open).cloned().collect::<Vec<_>>() {
         // Steps wait for all kinds of things.
@@ -324,15 +329,6 @@ fn present<'d>(draft: &'d Draft<'_>, id: &NodeId) -> Result<&'d Arc<Node>, Strin
             Err(format!("{} does not answer", draft.node_name(id)))
         }
         Some(node) => Ok(node),
-    }
-}
-
-/// A node that can perform the steps of a transfer, in a cluster whose store keeps the operation through a failover.
-fn capable<'d>(draft: &'d Draft<'_>, id: &NodeId) -> Result<&'d Arc<Node>, String> {
-    let node = present(draft, id)?;
-    match node.protocol() < Protocol::V2 {
-        true => Err(older_release(&draft.node_name(id))),
-        false => check_managers(draft, Format::Operations).map(|()| node),
     }
 }
 

@@ -7,7 +7,7 @@
 //! The commit makes the new copies authoritative. The scheduler moves the services' tasks after them, and standalone containers are
 //! recreated on the new board. A move to another disk of the same board changes no placement: the board switches to the new files while syncing.
 
-use super::{Next, Outcome, capable, followers, present};
+use super::{Next, Outcome, followers, present};
 use crate::board_constraints::{names, retarget, retarget_service};
 use crate::draft;
 use crate::draft::Draft;
@@ -47,7 +47,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Move) -> Result<(), String> {
 
 /// Checks that the volumes can go to the new board, with all that uses them.
 pub(super) fn check_move(draft: &Draft<'_>, spec: &Move, is_automatic: bool) -> Result<(), String> {
-    let (from, to) = (capable(draft, &spec.from)?, capable(draft, &spec.to)?);
+    let (from, to) = (present(draft, &spec.from)?, present(draft, &spec.to)?);
     let board = draft.node_name(&to.id);
     check_disk(draft, &to.id, spec.disk.as_ref())?;
     if spec.is_within_board() {

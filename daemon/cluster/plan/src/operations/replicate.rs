@@ -7,7 +7,7 @@
 //! volume's name, and the containers continue on the same board. As a part of an app's protection, the operation is queued after copying.
 
 use super::apps::switch;
-use super::{Next, Outcome, capable, followers, present};
+use super::{Next, Outcome, followers, present};
 use crate::draft::Draft;
 use crate::volumes;
 use jiff::SignedDuration;
@@ -42,7 +42,7 @@ fn volume_spec(
 }
 
 pub(super) fn check(draft: &Draft<'_>, spec: &Replicate) -> Result<String, String> {
-    let (node, name) = (capable(draft, &spec.node)?, &spec.volume);
+    let (node, name) = (present(draft, &spec.node)?, &spec.volume);
     let board = &node.description.hostname;
     volume_spec(name, spec, 0, Labels::new())?;
     if draft.volume_named(name).is_some() {

@@ -9,7 +9,7 @@ use super::{Next, Outcome, followers, moves, present};
 use crate::draft::Draft;
 use crate::local_volumes::Binding;
 use crate::volumes;
-use model::{Action, CARD, MoveReplicated, Operation, Phase, Protocol, ReplicatedVolume, Step};
+use model::{Action, CARD, MoveReplicated, Operation, Phase, ReplicatedVolume, Step};
 use std::sync::Arc;
 
 pub(super) fn check(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<String, String> {
@@ -91,8 +91,8 @@ pub(super) fn next(
 ) -> Result<Next, String> {
     let (volumes, phase) = (all_volumes(draft, spec)?, operation.status.phase);
     match (phase, outcome.transpose()?) {
-        // A board of an earlier release pulls the images by itself once it has a copy.
-        (Phase::Pending, _) if present(draft, &spec.to)?.protocol() >= Protocol::V2 => {
+        (Phase::Pending, _) => {
+            present(draft, &spec.to)?;
             let images = followers::images(&followers::users(draft, &spec.volumes));
             return Ok(Next::Phase(
                 Phase::Pulling,
@@ -100,7 +100,7 @@ pub(super) fn next(
             ));
         }
         (Phase::Pulling, None) => return Ok(Next::Wait),
-        (Phase::Pending | Phase::Pulling, _) => {
+        (Phase::Pulling, _) => {
             let new = volumes.iter().map(|old| aimed(draft, old, spec));
             for (old, new) in volumes.iter().zip(new.collect::<Result<Vec<_>, _>>()?) {
                 volumes::put(draft, old, new);

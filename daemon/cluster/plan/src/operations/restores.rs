@@ -3,9 +3,9 @@
 //! ```text
 //!  restoring: the board holds the name, and writes the files beside the volume → commit: they are the volume → settle: they take its place
 //! ```
-//! A replicated volume, and a board of an earlier release, get their files within the first step.
+//! A replicated volume gets its files within the first step.
 
-use super::{Next, Outcome, backups, capable, followers, present};
+use super::{Next, Outcome, backups, followers, present};
 use crate::board_constraints::retarget_service;
 use crate::draft::Draft;
 use model::{Action, BackupStep, Contents, LocalCopy, Operation, Phase, Restore, Step};
@@ -94,7 +94,7 @@ fn retarget_users(draft: &mut Draft<'_>, spec: &Restore, old: &LocalCopy) {
 }
 
 fn step(draft: &Draft<'_>, spec: &Restore) -> Step {
-    let staged = draft.volume_named(&spec.volume).is_none() && capable(draft, &spec.node).is_ok();
+    let staged = draft.volume_named(&spec.volume).is_none();
     let mut restore = spec.clone();
     // An empty volume with the name of a volume on another board needs no confirmation.
     let there = draft

@@ -10,7 +10,7 @@
 use crate::allocator::addresses;
 use crate::draft::time::held_until;
 use crate::draft::{Draft, HostState};
-use model::{Handover, NodeId, PortConfig, PortSpan, Protocol, Service, Task, TaskState};
+use model::{Handover, PortConfig, PortSpan, Service, Task, TaskState};
 use std::sync::Arc;
 
 /// The running task that `task` is to replace once it is prepared.
@@ -67,30 +67,12 @@ fn host_ports(ports: &[PortConfig]) -> impl Iterator<Item = PortSpan> {
     ports.filter_map(PortConfig::published_span)
 }
 
-/// False if the old task's node runs an earlier release, which would reject the successor for a port in use.
-pub(crate) fn is_possible(draft: &Draft<'_>, service: &Service, old: &Task) -> bool {
-    is_supported(draft, old.node_id.as_ref()) || from(draft, service, old).host_ports.is_empty()
-}
-
-fn is_supported(draft: &Draft<'_>, node: Option<&NodeId>) -> bool {
-    let node = node.and_then(|id| draft.node(id));
-    node.is_none_or(|node| node.protocol() >= Protocol::V2)
-}
-
 /// True if `old` has to stop now: its successor is prepared, or can't get any further beside it.
 pub(crate) fn is_due(draft: &Draft<'_>, successor: &Task, old: &Task) -> bool {
     if held_until(successor, draft.now).is_some() {
         return false;
     }
-    is_prepared(successor) || needs_volume(draft, successor, old) || needs_address(draft, successor, old)
-}
-
-/// True if the successor is on another node, whose earlier release prepares no task before its volumes are mounted.
-fn needs_volume(draft: &Draft<'_>, successor: &Task, old: &Task) -> bool {
-    let handover = successor.origin.handover.as_ref();
-    handover.is_some_and(|handover| !handover.volumes.is_empty())
-        && successor.node_id != old.node_id
-        && !is_supported(draft, successor.node_id.as_ref())
+    is_prepared(successor) || needs_address(draft, successor, old)
 }
 
 /// True if a network is full, and no other handover of the service is about to free an address.

@@ -73,8 +73,7 @@ impl Requirements {
                 .filter_map(|resource| resource.discrete_resource_spec.clone())
                 .collect(),
             host_ports: host_ports(task),
-            feature: Feature::of(&task.spec, &task.origin.service_labels)
-                .or(task.has_port_ranges().then_some(Feature::PortRanges)),
+            feature: Feature::of(&task.spec, &task.origin.service_labels),
             encrypted: constraint_enforcer::is_encrypted(task),
             max_replicas: placement
                 .and_then(|placement| placement.max_replicas)

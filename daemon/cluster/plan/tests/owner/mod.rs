@@ -153,7 +153,7 @@ fn move_app(home: &mut Home, rng: &mut StdRng) {
     home.pass(rng.random_range(0..8));
     if rng.random_bool(0.3) {
         let _ = disks::request(&mut home.simulated, |one| {
-            controlapi::operations::cancel(&one.view, &one.reports, &id, one.now)
+            controlapi::operations::cancel(&one.view, &id, one.now)
         });
     }
     if home

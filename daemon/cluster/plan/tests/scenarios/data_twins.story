@@ -1,6 +1,6 @@
-# After an update from the release before, no task moves. Of twins, the one in use is the volume.
+# After an update from a release without local volumes, no task moves. Of twins, the one in use is the volume.
 boards 3
-release 1 earlier
+trial 1 yes
 manager 1
 files db 1
 files db 3
@@ -10,12 +10,9 @@ create postgres replicas=1 image=ok mount=db constraint=node.hostname==board-3
 pass 10s
 update postgres constraint=node.role==worker
 pass 10s
-# While a manager could not read them, only the leader's memory has the objects. The rule holds all the same.
+# While a manager may return to a release that could not read them, each plan derives the objects anew. The rule holds all the same.
 show store
   format First
-show data
-  db: n1 files, n3 files chosen
-  idle: n2 files, n3 files
 leader
 down 3
 pass 20s
@@ -26,7 +23,7 @@ up 3
 pass 20s
 start move db 3 2
   refused: board-1 runs an older release, or has a new one on trial: update it first (bramble update)
-release 1 new
+trial 1 no
 pass 10s
 show store
   format Operations

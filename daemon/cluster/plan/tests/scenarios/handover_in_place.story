@@ -85,13 +85,3 @@ show large
   large.2 stuck on n1: shutdown, is shutdown
   large.2 new on n1: running, is running
   large.2 new on nowhere: ready, is pending (no suitable node (insufficient resources on 1 node))
-# An earlier release would reject the new task for its port, so there the old task stops first.
-release 1 earlier
-update dns image=stuck
-pass 10s
-show dns
-  update updating: update in progress
-  dns.1 ok on n1: shutdown, is shutdown
-  dns.1 stuck on n1: shutdown, is shutdown
-  dns.1 new on n1: shutdown, is shutdown
-  dns.1 stuck on n1: running, is preparing

@@ -38,13 +38,3 @@ show redis
 show volumes
   db: open on n2; n1 in step, n2 in step
   only: open on n3; n3 in step
-# An earlier release prepares no task without its volumes, so the old task stops once the new one is placed there.
-release 1 earlier
-update postgres image=newer constraint=node.hostname==board-1
-pass 30s
-show postgres
-  update completed: update completed
-  postgres.1 ok on n1: shutdown, is shutdown
-  postgres.1 stuck on n2: shutdown, is shutdown
-  postgres.1 new on n2: shutdown, is shutdown
-  postgres.1 newer on n1: running, is running

@@ -44,11 +44,7 @@ fn compared(cache: &mut PlanCache, view: &View, reports: &Reports, now: Timestam
     tape.position = 0;
     let cached = cache.plan(view, reports, now, &mut tape);
     assert_eq!(cached.because, whole.because, "at {now}");
-    assert_eq!(
-        (&cached.changes, &cached.unstored),
-        (&whole.changes, &whole.unstored),
-        "at {now}"
-    );
+    assert_eq!(cached.changes, whole.changes, "at {now}");
     // A timer may outlive its reason, and then costs one idle plan. One that is missing would delay a decision.
     let wakes = |plan: &Plan| plan.wake_at.unwrap_or(Timestamp::MAX);
     assert!(
@@ -57,7 +53,7 @@ fn compared(cache: &mut PlanCache, view: &View, reports: &Reports, now: Timestam
         cached.wake_at,
         whole.wake_at
     );
-    if cached.changes.is_empty() && cached.unstored.is_empty() && wakes(&whole) > now {
+    if cached.changes.is_empty() && wakes(&whole) > now {
         assert!(wakes(&cached) > now, "an idle leader would spin at {now}");
     }
     cached

@@ -57,9 +57,9 @@ pub fn step(simulated: &mut SimulatedCluster) -> bool {
     for task in simulated.view.tasks().cloned().collect::<Vec<_>>() {
         write(simulated, &task);
     }
-    let operations = bramble_plan::with_unstored::<Operation>(&simulated.view, &simulated.reports.unstored);
+    let operations = simulated.view.operations().cloned().collect::<Vec<_>>();
     let mut is_busy = false;
-    for operation in operations.values() {
+    for operation in &operations {
         is_busy |= perform(simulated, operation);
     }
     report(simulated);
@@ -243,7 +243,7 @@ fn act_as_leader(simulated: &mut SimulatedCluster, id: &OperationId, action: &Ac
 
 fn report(simulated: &mut SimulatedCluster) {
     for node in simulated.view.nodes().cloned().collect::<Vec<_>>() {
-        if !simulated.is_up(&node.id) || node.protocol() < model::Protocol::V2 {
+        if !simulated.is_up(&node.id) {
             continue;
         }
         let own = simulated.disks.rows.iter().filter(|((on, _), _)| *on == node.id);
@@ -284,10 +284,7 @@ pub fn request(
     decide: impl FnOnce(&mut SimulatedCluster) -> Result<Transaction, model::errdefs::Error>,
 ) -> Result<(), String> {
     let transaction = decide(simulated).map_err(|error| error.to_string())?;
-    match simulated.view.manager_before(transaction.format()) {
-        None => simulated.commit(&transaction),
-        Some(_) => simulated.keep_unstored(&transaction),
-    }
+    simulated.commit(&transaction);
     Ok(())
 }
 
@@ -316,14 +313,13 @@ pub fn cancel(simulated: &mut SimulatedCluster) -> Result<(), String> {
         .max_by_key(|operation| operation.meta.created_at);
     let id = newest.expect("an operation").id.clone();
     request(simulated, |one| {
-        controlapi::operations::cancel(&one.view, &one.reports, &id, one.now)
+        controlapi::operations::cancel(&one.view, &id, one.now)
     })
 }
 
 /// What the leader knows of local volumes, a line for each.
 pub fn show(simulated: &SimulatedCluster) -> Vec<String> {
-    let all = bramble_plan::with_unstored::<LocalVolume>(&simulated.view, &simulated.reports.unstored);
-    let lines = all.values().map(|volume| {
+    let lines = simulated.view.local_volumes().map(|volume| {
         let copies = volume.copies.iter().map(|copy| {
             let standing = match copy.is_superseded {
                 true => " superseded",

@@ -226,11 +226,6 @@ impl SimulatedCluster {
             .expect("a transaction fits the view it was made from");
     }
 
-    pub fn keep_unstored(&mut self, transaction: &Transaction) {
-        let unstored = &mut self.reports.unstored;
-        *unstored = unstored.apply(unstored.index() + 1, transaction).unwrap();
-    }
-
     pub fn service(&self, name: &str) -> Option<Service> {
         let found = self.view.services().find(|service| service.spec.name == name);
         found.map(|service| (**service).clone())
@@ -264,7 +259,6 @@ impl SimulatedCluster {
         self.reports.volumes.clear();
         self.reports.inventories.clear();
         self.reports.steps.clear();
-        self.reports.unstored = View::default();
         self.reports.drained.clear();
         self.reports.steady_since = self.now;
         self.reports
@@ -301,8 +295,7 @@ impl SimulatedCluster {
                 self.reasons.push((self.now, reason));
             }
             self.wake_at = planned.wake_at;
-            self.keep_unstored(&planned.unstored);
-            if planned.changes.is_empty() && planned.unstored.is_empty() {
+            if planned.changes.is_empty() {
                 return;
             }
             self.carry_out(planned.changes);

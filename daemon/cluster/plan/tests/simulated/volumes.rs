@@ -51,9 +51,7 @@ pub fn is_waiting(simulated: &SimulatedCluster, task: &Task, state: TaskState) -
     if !task.is_wanted() || !matches!(state, TaskState::Preparing | TaskState::Starting) {
         return false;
     }
-    let board = task.node_id.as_ref().and_then(|id| simulated.view.node(id));
-    let hands_over = board.is_some_and(|node| node.protocol() >= model::Protocol::V2);
-    let handover = task.origin.handover.as_ref().filter(|_| hands_over);
+    let handover = task.origin.handover.as_ref();
     let is_needed = |name: &&str| {
         let is_later = handover.is_some_and(|handover| handover.volumes.iter().any(|later| later == name));
         is_later == (state == TaskState::Starting)

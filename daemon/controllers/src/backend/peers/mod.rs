@@ -3,10 +3,8 @@
 //! Nodes take requests only from managers. A trusted worker therefore sends all its requests to the leader, which relays them.
 
 mod incoming;
-mod v1;
 
 pub use incoming::ForwardedRequests;
-pub use v1::ContainersService;
 
 use crate::Backend;
 use async_trait::async_trait;
@@ -50,13 +48,9 @@ impl Peers for Backend {
         {
             return Err(Unanswered::NoEffect(Error::Forbidden(node.backup_refusal())));
         }
-        let path = request.uri().path().to_owned();
-        let hop = self.first_hop(node, path.starts_with(calls::FOR_MEMBERS)).await;
-        let hop = hop.map_err(Unanswered::NoEffect)?;
-        match v1::Translation::needed(&hop, &path).await? {
-            Some(translation) => Box::pin(translation.send(self, hop, request)).await,
-            None => hop.send(request).await,
-        }
+        let for_members = request.uri().path().starts_with(calls::FOR_MEMBERS);
+        let hop = self.first_hop(node, for_members).await;
+        hop.map_err(Unanswered::NoEffect)?.send(request).await
     }
 }
 

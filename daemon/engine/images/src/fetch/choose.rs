@@ -62,7 +62,7 @@ pub(super) async fn choose(fetch: &Fetch<'_>) -> Result<SourceImage, Error> {
     Err(no_manifest(fetch.platform))
 }
 
-/// Docker's message, which the web page of 1af505fb reads.
+/// Docker's message.
 fn no_manifest(platform: &Platform) -> Error {
     let text = format!("no matching manifest for {platform} in the manifest list entries");
     Error::Because(Reason::UnsupportedPlatform, text)

@@ -295,7 +295,7 @@ fn is_dockers(source: &Path) -> bool {
 /// recursion: nothing can be mounted below a file, and crun before 1.16 fails on `rro` there.
 ///
 /// # Errors
-/// [`Reason::MissingBindSource`], with Docker's message: leaders of 1af505fb read it.
+/// [`Reason::MissingBindSource`], with Docker's message.
 pub fn make_sources(container: &mut ContainerSpec) -> Result<(), Error> {
     let mounts = container.mounts.iter_mut().flatten();
     for mount in mounts.filter(|mount| mount.kind.as_deref() == Some("bind")) {

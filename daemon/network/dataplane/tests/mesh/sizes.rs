@@ -47,7 +47,7 @@ fn packets_of_every_size_pass_a_published_port_without_icmp() {
     });
 }
 
-/// The leader does this while a board of an earlier release is up.
+/// A map that an earlier release has saved may lack full packets.
 #[test]
 fn the_mesh_changes_its_mtu_under_running_tasks() {
     place::run(async |place| {

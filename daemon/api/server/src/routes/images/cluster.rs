@@ -8,7 +8,7 @@ use crate::peers::calls;
 use crate::state::ApiState;
 use containers::images;
 use httpd::Query;
-use model::{Labels, LocalImage, LocalLayer, NameClaim, Node, Platform, Protocol, Timestamp, familiar};
+use model::{Labels, LocalImage, LocalLayer, NameClaim, Node, Platform, Timestamp, familiar};
 use serde::Deserialize;
 use serde_json::Value;
 use spec::ServiceReferences;
@@ -279,20 +279,13 @@ pub(super) async fn remove_elsewhere(
     Ok(removed)
 }
 
-/// Has all other boards prune their images. A node of protocol 1 is skipped if it has an image of a service, which it would not keep.
-pub(super) async fn prune_elsewhere(
-    state: &ApiState,
-    query: &Query,
-    references: &ServiceReferences,
-) -> Vec<(Node, PrunedImages)> {
-    fn is_outdated(node: &Node) -> bool {
-        node.protocol() < Protocol::V2
-    }
-    let mut harmless = images_on(state, is_outdated).await;
-    harmless.retain(|(_, images)| !images.iter().any(|image| is_referenced(image, references)));
-    let is_asked = |node: &Node| !is_outdated(node) || harmless.iter().any(|(other, _)| other.id == node.id);
+/// Has all other boards prune their images.
+pub(super) async fn prune_elsewhere(state: &ApiState, query: &Query) -> Vec<(Node, PrunedImages)> {
     let call = calls::prune_images(query.text("filters").unwrap_or("{}"));
-    let answers = state.peers().call_all(is_asked, call, REMOVE_TIMEOUT).await;
+    let answers = state
+        .peers()
+        .call_all(Node::is_compatible, call, REMOVE_TIMEOUT)
+        .await;
     let pruned = answers
         .into_iter()
         .filter_map(|(node, answer)| Some((node, answer.ok()?)));

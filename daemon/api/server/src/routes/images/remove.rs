@@ -205,7 +205,7 @@ pub(super) async fn prune(
     let (mut removed, mut bytes) = prune_own(&state, &query, &references, stored.is_trusted).await?;
     if forwarded.is_none() {
         let mut trusted = removed.clone();
-        for (node, pruned) in cluster::prune_elsewhere(&state, &query, &references).await {
+        for (node, pruned) in cluster::prune_elsewhere(&state, &query).await {
             if node.is_trusted() {
                 trusted.extend_from_slice(&pruned.images_deleted);
             }

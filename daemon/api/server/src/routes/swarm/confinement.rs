@@ -3,7 +3,7 @@
 use crate::Error;
 use crate::roles::Client;
 use crate::state::ApiState;
-use model::{AccessRole, ContainerSpec, Labels, Protocol, SecretId, ServiceSpec};
+use model::{AccessRole, ContainerSpec, Labels, SecretId, ServiceSpec};
 use spec::{CONFINED, LabelOptions, ReservedVolume, is_confined, is_privileged};
 
 /// Checks a spec that a client sends, and sets its mark. `old`: the spec that it replaces.
@@ -117,7 +117,7 @@ async fn check_access(state: &ApiState, client: &Client, spec: &ServiceSpec) -> 
     read.try_for_each(|secret| client.may_have_secret(&secret.spec.name))
 }
 
-/// Refuses a spec that names a volume which is reserved on any board. Templates are left to the boards, unless a board would not check them.
+/// Refuses a spec that names a volume which is reserved on any board. Templates are left to the boards, which check them for confined services.
 async fn check_volumes(state: &ApiState, spec: &ServiceSpec) -> Result<(), Error> {
     if spec.task_template.volumes().next().is_none() {
         return Ok(());
@@ -126,9 +126,7 @@ async fn check_volumes(state: &ApiState, spec: &ServiceSpec) -> Result<(), Error
         state.containers.volumes().await?,
         state.backend.view().await?.services(),
     );
-    let members = state.backend.members().await?;
-    let boards_check =
-        is_confined(&spec.labels) && members.iter().all(|node| node.protocol() >= Protocol::V2);
+    let boards_check = is_confined(&spec.labels);
     let privileged = services.iter().map(|service| &service.spec);
     let privileged = privileged.filter(|other| is_privileged(&other.task_template, &other.labels));
     let privileged: Vec<&ServiceSpec> = privileged.collect();

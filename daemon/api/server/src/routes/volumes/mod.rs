@@ -195,7 +195,7 @@ async fn prune(
     names.extend(replicated);
     bytes += room;
     if forwarded.is_none() {
-        for pruned in others::prune(&state, &query, all, &references).await? {
+        for pruned in others::prune(&state, &query, all).await? {
             names.extend(pruned.volumes_deleted.into_iter().flatten());
             bytes += pruned.space_reclaimed;
         }

@@ -3,6 +3,7 @@
 use super::tests::{network, node, node_map, task, world};
 use super::*;
 use crate::dispatcher::feed::Concerned;
+use model::Protocol;
 use model::{Driver, NetworkAttachmentConfig, PortConfig, Service, TaskState};
 use plan::Reports;
 use rand::rngs::StdRng;

@@ -6,9 +6,7 @@ use imbl::OrdMap;
 use model::https::Certificate;
 use model::network_map::{BoardPort, BoundPort, MeshPort, NetworkService};
 use model::route::{Https, Route, Routing};
-use model::{
-    FloatingSetting, Network, NetworkId, Node, NodeId, NodeState, Protocol, Service, ServiceId, Task, TaskId,
-};
+use model::{FloatingSetting, Network, NetworkId, Node, NodeId, Service, ServiceId, Task, TaskId};
 use plan::Reports;
 use state::{Kind as _, View, changed};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,8 +26,6 @@ pub(in crate::dispatcher) struct Topology {
     /// Of services that have any.
     routes: OrdMap<ServiceId, Arc<Vec<Route>>>,
     pub(super) routing: Arc<Routing>,
-    /// False while a node of an earlier release is up, which would drop packets of full size silently.
-    pub(super) full_packets: bool,
 }
 
 /// All that is in one network.
@@ -45,7 +41,6 @@ pub(super) struct Members {
 pub(super) struct Ports {
     pub everywhere: Vec<MeshPort>,
     pub bound: Vec<BoundPort>,
-    pub has_ranges: bool,
 }
 
 /// The objects whose entries may have changed.
@@ -122,9 +117,6 @@ impl Topology {
                 false => controlapi::certificates::served(view),
             };
         }
-        if !Node::table(view).ptr_eq(Node::table(&old.view)) {
-            next.full_packets = view.nodes().all(|node| accepts_full_packets(node));
-        }
         if next.hosted != self.hosted || !stale.nodes.is_empty() || view.cluster() != old.view.cluster() {
             next.board_ports = Arc::new(next.list_board_ports(&new));
         }
@@ -186,7 +178,6 @@ impl Topology {
             || self.routing != before.routing
             // The cluster decides which workers are trusted with keys.
             || !self.routing.is_empty() && self.view().cluster() != before.view().cluster()
-            || self.full_packets != before.full_packets
         {
             return Concerned::All;
         }
@@ -212,18 +203,11 @@ impl Topology {
     }
 }
 
-/// A node that is still joining has no tasks.
-fn accepts_full_packets(node: &Node) -> bool {
-    let is_described = node.description.engine.engine_version.is_some();
-    node.protocol() >= Protocol::V2 || !is_described || node.status.state == NodeState::Down
-}
-
 impl Ports {
     /// Of several services with the same port, the first counts.
     fn of<'a>(published: impl Iterator<Item = &'a PublishedPort>) -> Self {
         let (mut ports, mut numbers) = (Self::default(), BTreeSet::new());
         for (address, port) in published.filter(|(at, port)| numbers.insert((*at, port.span()))) {
-            ports.has_ranges |= port.following > 0;
             let port = port.clone();
             match *address {
                 Some(address) => ports.bound.push(BoundPort { address, port }),

@@ -13,8 +13,7 @@ impl Draft<'_> {
         self.keep_wakes();
         let mut changes = Transaction::new();
         self.finish_services(&mut changes);
-        let mut unstored = Transaction::new();
-        self.finish_later_kinds(&mut changes, &mut unstored);
+        self.finish_data(&mut changes);
         self.finish_backup_secrets(&mut changes);
         changes.add_difference::<Network>(Network::table(self.view), &self.cache.networks, self.now);
         changes.add_difference::<App>(App::table(self.view), &self.cache.apps, self.now);
@@ -24,7 +23,6 @@ impl Draft<'_> {
         self.finish_tasks(&mut changes);
         let plan = Plan {
             changes,
-            unstored,
             wake_at: self.cache.agenda.wake_at(),
             because: self.because,
             tasks_read: self.cache.tasks.reads.get(),

@@ -66,7 +66,7 @@ fn apply_to(draft: &mut Draft<'_>, place: BackupPlace, schedule: &Schedule) {
         draft.set_backup_label(place, FAILURES, None);
         return begin(draft, place, "started on schedule");
     }
-    // Started by a leader of an earlier release, or by a leader that could not store the operation.
+    // Started by a leader of an earlier release, which may not have stored the operation.
     if draft.backup_label(place, UNFINISHED).is_some() {
         return begin(draft, place, "restarted after an interruption");
     }

@@ -14,8 +14,8 @@ use crate::operations::{Next, Outcome, add_note, apps, check_managers};
 use crate::orchestrator::update::bump_version;
 use jiff::SignedDuration;
 use model::{
-    Action, AppPostponement, AppProgress, AppUpdateMode, Operation, Phase, Protocol, Service, ServiceUpdate,
-    Step, UpdateApp, is_digest, short_digest, tag_and_digest,
+    Action, AppPostponement, AppProgress, AppUpdateMode, Operation, Phase, Service, ServiceUpdate, Step,
+    UpdateApp, is_digest, short_digest, tag_and_digest,
 };
 use state::Format;
 use std::sync::Arc;
@@ -209,9 +209,7 @@ fn pull(
     {
         let tasks = draft.tasks_of(&member.service.id).filter(|task| task.is_wanted());
         let nodes = tasks.filter_map(|task| draft.node(task.node_id.as_ref()?));
-        // Boards of earlier releases perform no steps.
-        let nodes =
-            nodes.filter(|node| node.protocol() >= Protocol::V2 && !member.update.pulled.contains(&node.id));
+        let nodes = nodes.filter(|node| !member.update.pulled.contains(&node.id));
         if let Some(node) = nodes.map(|node| node.id.clone()).min() {
             let step = Step::on(&node, Action::Pull(vec![member.new_image()]));
             member.update.pulled.push(node);

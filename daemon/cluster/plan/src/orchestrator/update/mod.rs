@@ -207,12 +207,11 @@ fn stop_outdated(draft: &mut Draft<'_>, service: &Service, steps: &[Step], order
 
 /// Replaces what is in a slot.
 fn change(draft: &mut Draft<'_>, service: &Service, step: &Step, order: UpdateOrder) {
-    let running = step
+    let stays = step
         .slot
         .wanted()
         .rfind(|task| task.status.state == TaskState::Running);
     let starts_first = order == UpdateOrder::StartFirst;
-    let stays = running.filter(|old| starts_first || handover::is_possible(draft, service, old));
     let at_once = starts_first && stays.is_some();
     // Also what an update before this one had begun beside it.
     for task in step

@@ -1,22 +1,10 @@
 //! Local volumes and operations in a draft.
-//!
-//! While a manager of an earlier release could not read these kinds, the leader keeps them in memory ([`crate::draft::Reports::unstored`]). Rules see no
-//! difference, and the objects go to the store with the first plan after that manager's update.
 
 use super::Draft;
 use crate::draft::writers::Planner;
 use model::{LocalVolume, Operation, OperationId};
-use state::{Format, Kind, Table, Transaction, View};
+use state::{Format, Kind as _, Transaction};
 use std::sync::Arc;
-
-/// The objects of the store, and those that the leader has only in memory.
-pub fn with_unstored<K: Kind>(view: &View, unstored: &View) -> Table<K> {
-    let mut all = K::table(view).clone();
-    for (id, object) in K::table(unstored) {
-        all.entry(id.clone()).or_insert_with(|| object.clone());
-    }
-    all
-}
 
 impl Draft<'_> {
     /// All local volumes and folders.
@@ -84,11 +72,6 @@ impl Draft<'_> {
         }
     }
 
-    /// The host name of a manager whose release keeps operations out of the store; none if they are stored.
-    pub fn older_manager(&self) -> Option<String> {
-        self.manager_before(Format::Operations)
-    }
-
     /// The host name of a manager that could not read a store of this format.
     pub fn manager_before(&self, format: Format) -> Option<String> {
         let node = self.view.manager_before(format)?;
@@ -101,29 +84,22 @@ impl Draft<'_> {
         if self.apps().next().is_some() {
             return Format::Apps.max(self.view.format());
         }
-        match has_some && self.older_manager().is_none() {
+        match has_some && self.stores_local_volumes() {
             true => Format::Operations.max(self.view.format()),
             false => self.view.format(),
         }
     }
 
-    /// Adds the changes of these kinds to the transaction for the store, or to that for the leader's memory.
-    pub(super) fn finish_later_kinds(&self, stored: &mut Transaction, unstored: &mut Transaction) {
-        self.finish_kind::<LocalVolume>(&self.cache.local_volumes, stored, unstored);
-        self.finish_kind::<Operation>(&self.cache.operations, stored, unstored);
+    /// False while a manager could not read local volumes. Each plan then derives them anew from the tasks and the boards' reports.
+    pub fn stores_local_volumes(&self) -> bool {
+        self.view.manager_before(Format::Operations).is_none()
     }
 
-    fn finish_kind<K: Kind>(&self, new: &Table<K>, stored: &mut Transaction, unstored: &mut Transaction) {
-        let (in_store, in_memory) = (K::table(self.view), K::table(&self.reports.unstored));
-        if self.view.manager_before(K::FORMAT).is_some() {
-            return unstored.add_difference::<K>(in_memory, new, self.now);
-        }
-        stored.add_difference::<K>(in_store, new, self.now);
-        // Not before the store has them: the commit may fail.
-        for (id, object) in in_memory {
-            if in_store.contains_key(id) || !new.contains_key(id) {
-                unstored.remove(K::clone(object));
-            }
+    pub(super) fn finish_data(&self, changes: &mut Transaction) {
+        if self.stores_local_volumes() {
+            let (volumes, operations) = (&self.cache.local_volumes, &self.cache.operations);
+            changes.add_difference::<LocalVolume>(LocalVolume::table(self.view), volumes, self.now);
+            changes.add_difference::<Operation>(Operation::table(self.view), operations, self.now);
         }
     }
 }
