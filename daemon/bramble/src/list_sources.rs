@@ -4,7 +4,8 @@ use anyhow::{anyhow, ensure};
 use clap::Args;
 use client::ApiClient;
 use futures::future::join_all;
-use server::backend::{DISCOVERY_ROUTE, DiscoverySource};
+use model::DiscoverySource;
+use model::api;
 use sources::{Listing, SourceUrl};
 use std::collections::BTreeSet;
 use std::io::Write as _;
@@ -63,9 +64,8 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
 }
 
 async fn ask_daemon(socket: Option<PathBuf>) -> anyhow::Result<()> {
-    let older = |error| client::explain_older_release(error, "the board", "list its discovery sources");
     let api_client = ApiClient::find(socket)?;
-    let all: Vec<DiscoverySource> = api_client.get(DISCOVERY_ROUTE).await.map_err(older)?;
+    let all: Vec<DiscoverySource> = api_client.call(api::discovery_sources()).await?;
     print(all.iter().flat_map(lines))
 }
 

@@ -5,7 +5,8 @@ use anyhow::{bail, ensure};
 use clap::Args;
 use cli::PagePassword;
 use client::ApiClient;
-use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden};
+use model::api;
+use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, settings};
 use node::statedir::join_key::KeptJoinKey;
 use serde::Deserialize;
 use std::path::PathBuf;
@@ -57,7 +58,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             role != AccessRole::Admin,
             "the admin password cannot be removed: use --new to change it"
         );
-        runtime.block_on(remove(&api_client, role))?;
+        runtime.block_on(store(&api_client, role, None))?;
         println!("Removed the password of the role {role}.");
         return Ok(());
     }
@@ -83,7 +84,7 @@ async fn current(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hid
         role => format!("bramble password --role {role} --new"),
     };
     let labels = cluster(api_client).await?.spec.labels.unwrap_or_default();
-    if labels.contains_key(&password::label(role)) {
+    if settings::password(role).is_set(&labels) {
         bail!("the password was changed and cannot be shown: run {new} to generate a new one");
     }
     ensure!(
@@ -104,7 +105,7 @@ async fn first(api_client: &ApiClient) -> anyhow::Result<Option<Hidden<String>>>
         docker_root_dir: PathBuf,
     }
     let info: Info = api_client.get("/info").await?;
-    let report: BoardReport = api_client.get("/bramble/board").await?;
+    let report: BoardReport = api_client.call(api::board()).await?;
     let key = KeptJoinKey::load(&info.docker_root_dir)?;
     let key = key.and_then(|key| key.key_of(report.cluster.as_deref()?));
     Ok(key.map(|key| password::first(&key)))
@@ -116,7 +117,7 @@ pub async fn for_screen(api_client: &ApiClient) -> PagePassword {
         return PagePassword::Unknown;
     };
     let labels = cluster.spec.labels.unwrap_or_default();
-    if labels.contains_key(model::WEB_PASSWORD) {
+    if settings::ADMIN_PASSWORD.is_set(&labels) {
         return PagePassword::Changed;
     }
     match first(api_client).await {
@@ -134,7 +135,7 @@ async fn renew(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hidde
 /// Sets a password chosen by the user, unless another role has it.
 async fn choose(api_client: &ApiClient, role: AccessRole, password: &Hidden<String>) -> anyhow::Result<()> {
     let labels = cluster(api_client).await?.spec.labels.unwrap_or_default();
-    let first = match labels.contains_key(model::WEB_PASSWORD) {
+    let first = match settings::ADMIN_PASSWORD.is_set(&labels) {
         true => None,
         // Non-root users of the socket cannot read the join key, but may still set a password.
         false => first(api_client).await.unwrap_or_default(),
@@ -147,21 +148,14 @@ async fn choose(api_client: &ApiClient, role: AccessRole, password: &Hidden<Stri
 
 async fn set(api_client: &ApiClient, role: AccessRole, password: &Hidden<String>) -> anyhow::Result<()> {
     let record = password::record(password).map_err(anyhow::Error::msg)?;
-    let set = |spec: &mut ClusterSpec| {
-        let labels = spec.labels.get_or_insert_default();
-        labels.insert(password::label(role), record.clone());
-    };
-    client::change(api_client, "/swarm", set).await
+    store(api_client, role, Some(record)).await
 }
 
-async fn remove(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<()> {
-    let remove = |spec: &mut ClusterSpec| {
-        let labels = spec.labels.get_or_insert_default();
-        labels.remove(&password::label(role));
-    };
-    client::change(api_client, "/swarm", remove).await
+async fn store(api_client: &ApiClient, role: AccessRole, record: Option<String>) -> anyhow::Result<()> {
+    let set = |spec: &mut ClusterSpec| settings::password(role).set(spec, record.clone());
+    Ok(api_client.change("/swarm", set).await?)
 }
 
 async fn cluster(api_client: &ApiClient) -> anyhow::Result<Cluster> {
-    api_client.get("/swarm").await
+    Ok(api_client.get("/swarm").await?)
 }

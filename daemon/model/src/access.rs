@@ -4,12 +4,9 @@ use crate::{Hidden, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The cluster label with the record of the web page's password. The labels of lesser roles begin like it. The Engine API shows them only to
-/// administrators.
-pub const WEB_PASSWORD: &str = "bramble.web_password";
-
 /// The role of a client certificate's holder. Each may do all that the one before it may.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum AccessRole {
     /// Look at everything but secrets, tokens and keys.
@@ -48,6 +45,7 @@ impl std::fmt::Display for AccessRole {
 
 /// A client certificate that was given out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase")]
 pub struct Grant {
     /// Names the certificate: part of its serial number.
@@ -58,12 +56,51 @@ pub struct Grant {
     /// Its holder's role.
     pub role: AccessRole,
     /// The time at which it was given out.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub created_at: Timestamp,
     /// The time at which it expires.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub expires_at: Timestamp,
     /// Taken back before its time.
     #[serde(default)]
     pub revoked: bool,
+}
+
+/// A request for a client certificate.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct ContextRequest {
+    /// The name of its holder.
+    pub name: String,
+    /// The role of its holder.
+    pub role: AccessRole,
+    /// Its lifetime.
+    pub days: u64,
+}
+
+/// The credentials of a new client.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase")]
+pub struct ClientCredentials {
+    /// The cluster's record of the certificate.
+    pub grant: Grant,
+    /// The root of the boards' certificates, PEM.
+    pub root: String,
+    /// The client's certificate, PEM.
+    pub certificate: String,
+    /// The client's key, PEM. The cluster does not keep it.
+    pub key: Hidden<String>,
+}
+
+/// A client of the Engine API within the daemon. Its requests carry this value, in place of a connection's identity.
+#[derive(Clone, Copy, Debug)]
+pub struct InProcess {
+    /// The role of the user on whose behalf it asks.
+    pub role: AccessRole,
+    /// Its name in the history, such as `the web page`.
+    pub name: &'static str,
 }
 
 /// The certificate authority for this: one of its own, so that no node's certificate opens the Engine API.

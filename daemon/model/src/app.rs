@@ -7,8 +7,6 @@ use crate::{Labels, Meta, Service, ServiceId, VolumeBackup, first_names};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
-/// The route of the Engine API that lists the apps, as [`AppStatus`].
-pub const APPS_ROUTE: &str = "/bramble/applications";
 /// The label of an app's configs and secrets, with the app's name.
 pub const APP_LABEL: &str = "com.bramble.app";
 /// The label of a version's config, with its number.
@@ -21,6 +19,7 @@ pub const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// An app.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct App {
     /// Its name.
@@ -40,6 +39,7 @@ pub struct App {
 
 /// The owner's wishes for an app.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppSpec {
     /// True if its services are to have no tasks.
@@ -73,6 +73,7 @@ impl AppWish {
 /// A version of an app.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppVersion {
     /// Its number, from 1.
@@ -94,6 +95,7 @@ impl AppVersion {
 
 /// An app with all that the leader knows of it. Never stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppStatus {
     /// The object; a default one if the store has none.
@@ -120,6 +122,7 @@ pub struct AppStatus {
 /// A volume or folder of an app.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppVolume {
     /// The volume's name, or the folder's path.

@@ -8,13 +8,12 @@ use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeSet;
 
-/// The route of the Engine API that lists the services which follow their tags, as [`ImageUpdateStatus`].
-pub const IMAGE_UPDATES_ROUTE: &str = "/bramble/apps";
 /// The label of a service that switches its updates on. The labels with their settings begin like it.
 pub const UPDATE_LABEL: &str = "bramble.update";
 
 /// The reaction to a newer image.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum AppUpdateMode {
     /// None: the registry is not polled.
@@ -41,14 +40,26 @@ impl AppUpdateMode {
     }
 }
 
+impl std::fmt::Display for AppUpdateMode {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str(match self {
+            Self::Auto => "auto",
+            Self::Notify => "notify",
+            Self::Off => "off",
+        })
+    }
+}
+
 /// A registry's last answer about the tag of a service. Never stored.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ImageCheck {
     /// The service's image at that time. The answer says nothing about an image that was deployed later.
     pub image: String,
     /// The time of the answer.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub at: Timestamp,
     /// The tag's digest; absent after a failure.
     pub digest: Option<String>,
@@ -61,6 +72,7 @@ pub struct ImageCheck {
 /// The stored state of a service's updates.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppUpdates {
     /// The image that the tag names now, if the service has another.
@@ -73,11 +85,13 @@ pub struct AppUpdates {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tried: Vec<String>,
     /// The end of the last successful update.
+    #[cfg_attr(test, schemars(with = "Option<String>"))]
     pub updated_at: Option<Timestamp>,
 }
 
 /// An image that could replace a service's.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct NewerImage {
     /// Its digest.
@@ -85,14 +99,17 @@ pub struct NewerImage {
     /// The service's image that it was compared with.
     pub replaces: String,
     /// The time at which it was first seen. An image's own creation time is arbitrary in reproducible builds.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub since: Timestamp,
 }
 
 /// Attempts that failed in the pull or the backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppPostponement {
     /// The end of the last attempt.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub at: Timestamp,
     /// Its error.
     pub error: String,
@@ -102,11 +119,13 @@ pub struct AppPostponement {
 
 /// An update that was rolled back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppFailure {
     /// The digest that failed.
     pub digest: String,
     /// The start of the rollback.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub at: Timestamp,
     /// Its cause.
     pub error: String,
@@ -124,6 +143,7 @@ impl AppFailure {
 
 /// The backup of one board's volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppSnapshot {
     /// The volume's name.
@@ -133,11 +153,13 @@ pub struct AppSnapshot {
     /// The snapshot's id.
     pub snapshot: String,
     /// The end of the backup.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub time: Timestamp,
 }
 
 /// The update of a service to another digest of its tag.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct UpdateApp {
     /// The service.
@@ -151,6 +173,7 @@ pub struct UpdateApp {
 
 /// The return to the data from before a failed update.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct RestoreApp {
     /// The service.
@@ -170,6 +193,7 @@ pub struct RestoreApp {
 /// How far an [`UpdateApp`] or a [`RestoreApp`] has come.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppProgress {
     /// As in [`ServiceUpdate`], of the service that the operation names.
@@ -190,6 +214,7 @@ pub struct AppProgress {
 /// One service's share in an update.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ServiceUpdate {
     /// The service.
@@ -206,11 +231,13 @@ pub struct ServiceUpdate {
 
 /// The stop of an app for the last pass of its backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppStop {
     /// The volumes to which no task may write.
     pub volumes: Vec<String>,
     /// Its beginning.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub since: Timestamp,
 }
 
@@ -242,6 +269,7 @@ impl AppProgress {
 /// A service with the label, or with a failed update.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ImageUpdateStatus {
     /// The service's id.
@@ -267,6 +295,7 @@ pub struct ImageUpdateStatus {
 
 /// The state of a service's updates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum ImageUpdateState {
     /// The registry has not answered yet, or is not polled.

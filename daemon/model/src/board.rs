@@ -7,6 +7,7 @@ use serde_with::skip_serializing_none;
 /// This board, as `GET /bramble/board` answers.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BoardReport {
     /// Its host name.
@@ -46,6 +47,7 @@ pub struct BoardReport {
 
 /// The tasks of a board.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BoardTasks {
     /// Tasks that are to run on it.
@@ -57,6 +59,7 @@ pub struct BoardTasks {
 /// Another board, as it announces itself: a hint, not a proof.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BoardSeen {
     /// Its host name.
@@ -71,6 +74,7 @@ pub struct BoardSeen {
 
 /// The state of a board.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum BoardState {
     /// In no cluster and looking for none: it waits for `docker swarm init` or `join`.
@@ -93,6 +97,7 @@ pub enum BoardState {
 /// The system of a board.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BoardSystem {
     /// The daemon's version.

@@ -3,9 +3,6 @@
 use crate::{BoardReport, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// The route at which a board runs the checkup that the query's `part` names. `/bramble/nodes/{id}/checkup` reaches any board.
-pub const CHECKUP_ROUTE: &str = "/bramble/board/checkup";
-
 /// The reply for the part `hardware`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

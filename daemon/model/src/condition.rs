@@ -12,12 +12,10 @@ use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::cmp::Reverse;
 
-/// The route of the Engine API that lists all conditions.
-pub const CONDITIONS_ROUTE: &str = "/bramble/conditions";
-
 /// One thing that is wrong, or that an owner should know.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Condition {
     /// What kind of problem it is.
@@ -27,6 +25,7 @@ pub struct Condition {
     /// How serious it is.
     pub severity: Severity,
     /// When it began, or was first noticed; absent if that is not known.
+    #[cfg_attr(test, schemars(with = "Option<String>"))]
     pub since: Option<Timestamp>,
     /// What is wrong, without the subject's name.
     pub message: String,
@@ -38,6 +37,7 @@ pub struct Condition {
 
 /// How serious a condition is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase", from = "String")]
 pub enum Severity {
     /// Nothing is broken.
@@ -70,6 +70,7 @@ impl From<String> for Severity {
 
 /// The object that a condition is about. The default is the board that reports the condition.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Subject {
     /// The kind of object.
@@ -83,6 +84,7 @@ pub struct Subject {
 
 /// The kinds of objects that have conditions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum SubjectKind {
     /// A board.

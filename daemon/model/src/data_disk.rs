@@ -4,10 +4,6 @@ use crate::size_in_words;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
-/// The route that lists the disks of all boards.
-pub const DISKS_ROUTE: &str = "/bramble/disks";
-/// The route that lists the disks of the board that is asked.
-pub const BOARD_DISKS_ROUTE: &str = "/bramble/board/disks";
 /// Stands for a board's data partition where a data disk can be named.
 pub const CARD: &str = "card";
 
@@ -36,6 +32,7 @@ pub fn disk_of_path(path: &str) -> Option<&str> {
 
 /// The disks of all boards.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DiskList {
     /// The disks, sorted by board.
@@ -47,6 +44,7 @@ pub struct DiskList {
 /// A disk that is plugged into a board, or that the board misses.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DataDisk {
     /// The board's host name.
@@ -86,6 +84,7 @@ pub struct DataDisk {
 
 /// The state of a disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskState {
     /// No data disk; Bramble leaves it as it is.
@@ -113,6 +112,7 @@ pub enum DiskState {
 /// What is known of a disk's health. Many USB enclosures pass no SMART data on.
 #[skip_serializing_none]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DiskHealth {
     /// The disk's own verdict.
@@ -129,6 +129,7 @@ pub struct DiskHealth {
 
 /// A user's request about a disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum DiskAction {
     /// Formats the disk and uses it, if this is still its [`DataDisk::consent`].
     Erase(String),

@@ -3,13 +3,9 @@
 use crate::{ConfigSpec, SecretSpec, ServiceId, ServiceSpec, Version};
 use serde::{Deserialize, Serialize};
 
-/// `PUT`: answers a [`Deployment`] with a [`DeploymentReview`], and changes nothing.
-pub const CHECK_DEPLOYMENT_ROUTE: &str = "/bramble/deployments/check";
-/// `POST`: commits a [`Deployment`].
-pub const CREATE_DEPLOYMENT_ROUTE: &str = "/bramble/deployments/create";
-
 /// The changes that make a version of an app. The leader commits all of them, or none.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Deployment {
     /// The config that stores the version. Its name has the version's number, so only one deployment can follow a version.
@@ -28,6 +24,7 @@ pub struct Deployment {
 
 /// A service as a plan has seen it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ServiceRevision {
     /// Its ID.
@@ -39,6 +36,7 @@ pub struct ServiceRevision {
 
 /// A new or changed service.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DeployedService {
     /// The service that gets the spec; none for a new one.
@@ -49,6 +47,7 @@ pub struct DeployedService {
 
 /// The leader's verdict on a deployment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DeploymentReview {
     /// The reason why the deployment would be refused.
@@ -59,6 +58,7 @@ pub struct DeploymentReview {
 
 /// A part of a [`DeploymentReview`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DeploymentRemark {
     /// The name of the service that it concerns.

@@ -1,27 +1,12 @@
 //! The floating address: an IPv4 address of the cluster, which one board at a time holds.
 
-use crate::ClusterSpec;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::net::Ipv4Addr;
 
-/// The label of the cluster's spec that holds the [`FloatingSetting`]. It is a label so that managers of older releases keep it.
-pub const FLOATING_ADDRESS: &str = "bramble.floating_address";
-
 /// The address's label in the kernel. `getifaddrs` gives a label as the interface's name, and lists of the board's own addresses leave out the names
 /// that begin with `bramble`.
 pub const FLOATING_LABEL: &str = "bramble-float";
-
-/// The route of the floating address. Each method answers with a [`FloatingStatus`].
-///
-/// | request | role | effect |
-/// |---|---|---|
-/// | `GET` | view | none. Every board answers for itself, also without a quorum |
-/// | `PUT ?setting=192.168.1.50`, `PUT ?setting=dhcp` | admin | sets the address; 400 if it is invalid or in another subnet, 409 if it is in use |
-/// | `DELETE` | admin | removes the address |
-///
-/// A board holds a new address about two seconds after the `PUT`, or once the DHCP server has answered.
-pub const FLOATING_ROUTE: &str = "/bramble/address";
 
 /// The user's choice of a floating address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,11 +29,6 @@ impl FloatingSetting {
         let address: Ipv4Addr = text.parse().ok()?;
         let is_unicast = (1..224).contains(&address.octets()[0]) && !address.is_loopback();
         is_unicast.then_some(Self::Fixed(address))
-    }
-
-    /// The setting of a cluster.
-    pub fn of(spec: &ClusterSpec) -> Option<Self> {
-        Self::parse(spec.labels.as_ref()?.get(FLOATING_ADDRESS)?)
     }
 
     /// The address, unless it is leased.
@@ -76,6 +56,7 @@ impl std::fmt::Display for FloatingSetting {
 /// ```
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct FloatingStatus {
     /// An address, or `dhcp`.
@@ -93,6 +74,7 @@ pub struct FloatingStatus {
 
 /// The board that holds the floating address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct FloatingHolder {
     /// The id of its node.

@@ -5,8 +5,6 @@ use crate::{Hidden, Meta, ServiceId, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
-/// The route of the Engine API that answers with an [`HttpsStatus`].
-pub const HTTPS_ROUTE: &str = "/bramble/https";
 /// The path at which the web page offers the local authority's certificate, without sign-in.
 pub const AUTHORITY_PATH: &str = "/routes-authority.crt";
 /// The directory of the default ACME server.
@@ -43,6 +41,7 @@ impl HttpsSettings {
 /// How certificates are ordered.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AcmeSettings {
     /// The URL of the server's directory.
@@ -58,6 +57,7 @@ pub struct AcmeSettings {
 /// A domain, and the access to its DNS records.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DnsSettings {
     /// The domain in lower case, such as `example.org`.
@@ -76,6 +76,7 @@ pub struct DnsSettings {
 
 /// A way to change DNS records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum DnsProvider {
     /// Dynamic updates, signed with a TSIG key.
@@ -162,6 +163,7 @@ pub enum Challenge {
 
 /// The way in which a certificate is obtained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum Source {
     /// From the local authority.
     #[serde(rename = "local")]
@@ -177,6 +179,7 @@ pub enum Source {
 /// The routes with their certificates, and the sources of certificates. It has no secrets.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct HttpsStatus {
     /// All routes, by name.
@@ -206,6 +209,7 @@ impl HttpsStatus {
 
 /// A route and its certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct RouteStatus {
     /// The host name.
@@ -226,6 +230,7 @@ pub struct RouteStatus {
 /// The state of a certificate.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct CertificateStatus {
     /// The name in the certificate, which may be a wildcard.
@@ -235,6 +240,7 @@ pub struct CertificateStatus {
     /// The issuer's name; none without a certificate.
     pub issuer: Option<String>,
     /// The end of the validity; none without a certificate.
+    #[cfg_attr(test, schemars(with = "Option<String>"))]
     pub not_after: Option<Timestamp>,
     /// True if less than a sixth of the lifetime is left: the renewal is overdue.
     pub is_expiring: bool,
@@ -243,11 +249,13 @@ pub struct CertificateStatus {
     /// The reason why the last order failed.
     pub error: Option<String>,
     /// The time of the next order after that failure.
+    #[cfg_attr(test, schemars(with = "Option<String>"))]
     pub retry_at: Option<Timestamp>,
 }
 
 /// The local authority.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AuthorityStatus {
     /// The name that devices show.
@@ -257,6 +265,7 @@ pub struct AuthorityStatus {
     /// The certificate's SHA-256 digest, as devices show it.
     pub fingerprint: String,
     /// The end of the validity.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub not_after: Timestamp,
 }
 

@@ -1,6 +1,6 @@
 //! Local volumes and folders of boards: where their files are. `plan` keeps these objects from the boards' inventories, and places tasks by them.
 
-use crate::{ClusterSpec, Labels, Meta, NodeId, Timestamp};
+use crate::{Labels, Meta, NodeId, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,18 +11,10 @@ pub const VOLUME_AFFINITY: &str = "bramble.volume_affinity";
 /// The most volumes in an inventory.
 pub const MAX_INVENTORY: usize = 2048;
 
-/// The cluster's setting for services without the label [`VOLUME_AFFINITY`].
-pub fn has_volume_affinity(cluster: &ClusterSpec) -> bool {
-    let label = cluster
-        .labels
-        .as_ref()
-        .and_then(|labels| labels.get(VOLUME_AFFINITY));
-    label.is_none_or(|value| value != "false")
-}
-
 /// All local volumes of one name, or all boards' folders at one path.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct LocalVolume {
     /// The volume's name, or the folder's absolute path.
@@ -43,6 +35,7 @@ pub struct LocalVolume {
 /// One board's copy of a local volume or folder.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct LocalCopy {
     /// Its board.
@@ -58,6 +51,7 @@ pub struct LocalCopy {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub users: BTreeSet<VolumeUser>,
     /// Its creation time, by its board's clock.
+    #[cfg_attr(test, schemars(with = "Option<String>"))]
     pub created_at: Option<Timestamp>,
     /// The [`VolumeInventory::disk`] on which it was last seen.
     pub disk: Option<String>,
@@ -67,11 +61,13 @@ pub struct LocalCopy {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_offline: bool,
     /// The time at which an operation put files there, until the board reports them: an older inventory may still be under way.
+    #[cfg_attr(test, schemars(with = "Option<String>"))]
     pub arrived_at: Option<Timestamp>,
 }
 
 /// What a copy holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Contents {
     /// No files, and no task that could write some.
@@ -100,6 +96,7 @@ impl Contents {
 
 /// A program that has data in a copy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum VolumeUser {
     /// A service by its name; with the slot if it runs several tasks at a time.
     Service(String, Option<u64>),
@@ -129,9 +126,11 @@ impl VolumeUser {
 
 /// A backup of a volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct VolumeBackup {
     /// The time at which it was made.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub time: Timestamp,
     /// The id of its snapshot.
     pub snapshot: String,

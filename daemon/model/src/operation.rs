@@ -26,12 +26,10 @@ use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::fmt;
 
-/// The route of the Engine API that lists operations.
-pub const OPERATIONS_ROUTE: &str = "/bramble/operations";
-
 /// An operation.
 #[skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase")]
 pub struct Operation {
     /// Its identifier.
@@ -113,6 +111,7 @@ impl Operation {
 
 /// What an operation is to do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum OperationSpec {
     /// Moves local volumes to another board, with the services and containers that use them.
     Move(Move),
@@ -202,6 +201,7 @@ impl OperationSpec {
 
 /// A move of local volumes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Move {
     /// Their names.
@@ -227,6 +227,7 @@ impl Move {
 /// A move of replicated volumes.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct MoveReplicated {
     /// Their names.
@@ -242,6 +243,7 @@ pub struct MoveReplicated {
 /// The replication of a local volume.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Replicate {
     /// Its name.
@@ -255,6 +257,7 @@ pub struct Replicate {
 /// How far an operation has come.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct OperationStatus {
     /// Its state.
@@ -294,6 +297,7 @@ pub struct OperationStatus {
 
 /// The state of an operation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum OperationState {
     /// Under way, and can still be undone.
@@ -326,6 +330,7 @@ impl fmt::Display for OperationState {
 
 /// A phase of a running operation. Each kind of operation goes through some of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
     /// Not begun.

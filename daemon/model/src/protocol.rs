@@ -18,6 +18,7 @@ pub const TRIAL_LABEL: &str = "bramble.trial";
 
 /// A version of the protocol between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Protocol(pub u32);
 

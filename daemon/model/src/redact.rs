@@ -1,5 +1,6 @@
 //! Removes known secrets from texts that other programs wrote.
 
+use crate::api::percent_encoded;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use std::cmp::Reverse;
@@ -54,14 +55,6 @@ impl Redactor {
         }
         clean
     }
-}
-
-fn percent_encoded(value: &str) -> String {
-    let encode = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    value.bytes().map(encode).collect()
 }
 
 #[cfg(test)]

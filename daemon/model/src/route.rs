@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 /// The clients that a route, or a published port at an IPv6 address, answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Reach {
     /// Clients with a private address, or in one of the board's subnets.

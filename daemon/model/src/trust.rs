@@ -1,10 +1,8 @@
 //! Trusted workers, whose requests managers serve like a manager's: the cluster's setting, and its effect on a node.
 
+use crate::settings::TRUSTED_WORKERS;
 use crate::{Cluster, ClusterSpec, Node, NodeRole};
 use std::fmt;
-
-/// The label of the cluster's spec that holds the setting. It is a label so that managers of older releases keep it.
-pub const TRUSTED_WORKERS: &str = "bramble.trusted_workers";
 
 /// The workers that may use the whole Engine API through managers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,12 +38,11 @@ impl TrustedWorkers {
 
     /// The setting in a cluster's spec, or the default.
     pub fn of(spec: &ClusterSpec) -> Self {
-        let label = spec
-            .labels
-            .as_ref()
-            .and_then(|labels| labels.get(TRUSTED_WORKERS));
         // An invalid value grants no trust.
-        label.map_or(Self::JoinKey, |text| Self::parse(text).unwrap_or(Self::None))
+        match TRUSTED_WORKERS.is_set(spec) {
+            true => TRUSTED_WORKERS.get(spec).unwrap_or(Self::None),
+            false => Self::default(),
+        }
     }
 }
 
@@ -110,7 +107,8 @@ mod tests {
     fn boards_with_the_join_key_are_trusted_unless_the_cluster_says_otherwise() {
         let cluster = |label: Option<&str>, key: bool| {
             let mut cluster = Cluster::default();
-            cluster.spec.labels = label.map(|text| [(TRUSTED_WORKERS.to_owned(), text.to_owned())].into());
+            cluster.spec.labels =
+                label.map(|text| [(TRUSTED_WORKERS.label.to_owned(), text.to_owned())].into());
             cluster.keys = Some(ClusterKeys {
                 join_key: key.then(|| Hidden::new("key".to_owned())),
                 ..ClusterKeys::default()

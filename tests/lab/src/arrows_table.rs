@@ -111,7 +111,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("state", &["model"]),
     ("store", &["model", "state"]),
     // api
-    ("builder", &["httpd", "images", "model", "server"]),
+    ("builder", &["client", "httpd", "images", "model", "server"]),
     ("containers", &["controlapi", "exec", "model", "spec"]),
     ("httpd", &["admission", "exec", "model", "spec"]),
     (

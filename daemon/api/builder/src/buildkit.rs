@@ -7,7 +7,7 @@ use crate::placement::Excluded;
 use crate::proto::ListWorkersRequest;
 use crate::proto::control_client::ControlClient;
 use axum::http::Method;
-use httpd::Engine;
+use client::ApiClient;
 use images::Config;
 use parking_lot::Mutex;
 use server::{Backend, Error};
@@ -27,7 +27,7 @@ pub struct BuildKit {
     /// The name of its image.
     image: String,
     registries: Config,
-    engine: OnceLock<Engine>,
+    engine: OnceLock<ApiClient>,
     /// Knows which boards are trusted. Without it, this board is alone.
     cluster: Option<Arc<dyn Backend>>,
     /// One client at a time starts it. The others wait, and have the same connection.
@@ -74,7 +74,7 @@ impl BuildKit {
     }
 
     /// Says by whom its container is started.
-    pub fn set_engine(&self, engine: Engine) {
+    pub fn set_engine(&self, engine: ApiClient) {
         // The first one stays.
         let _ = self.engine.set(engine);
     }
@@ -173,7 +173,7 @@ impl BuildKit {
 }
 
 async fn start(
-    engine: &Engine,
+    engine: &ApiClient,
     image: &str,
     registries: &Config,
     excluded: &Excluded,
@@ -200,7 +200,7 @@ async fn start(
 }
 
 /// Opens a connection, and sees that BuildKit answers on it.
-async fn open(engine: &Engine, container: &str) -> Result<Connection, Error> {
+async fn open(engine: &ApiClient, container: &str) -> Result<Connection, Error> {
     let connection = Connection::open(dial(engine, container).await?).await?;
     let mut client = ControlClient::new(connection.channel.clone());
     let answer = timeout(ANSWER_TIMEOUT, client.list_workers(ListWorkersRequest::default())).await;
@@ -227,7 +227,7 @@ mod tests {
             axum::http::StatusCode::INTERNAL_SERVER_ERROR
         });
         let engine_api = Router::new().route("/containers/{name}/json", inspect);
-        buildkit.set_engine(Engine::new(engine_api, AccessRole::Admin));
+        buildkit.set_engine(ApiClient::in_process(engine_api, AccessRole::Admin, "a test"));
         assert!(buildkit.connect().await.is_err());
         assert!(seen.load(Ordering::Relaxed));
         assert!(!buildkit.is_starting() && buildkit.connected().is_none());
@@ -243,7 +243,7 @@ mod tests {
             axum::http::StatusCode::INTERNAL_SERVER_ERROR
         });
         let engine_api = Router::new().route("/containers/{name}/json", inspect);
-        buildkit.set_engine(Engine::new(engine_api, AccessRole::Admin));
+        buildkit.set_engine(ApiClient::in_process(engine_api, AccessRole::Admin, "a test"));
         let (first, second) = tokio::join!(buildkit.connect(), buildkit.connect());
         assert!(first.is_err() && second.is_err());
         assert_eq!(tries.load(Ordering::Relaxed), 1);

@@ -3,7 +3,7 @@
 use crate::placement::Excluded;
 use crate::settings;
 use axum::http::Method;
-use httpd::Engine;
+use client::ApiClient;
 use images::Config;
 use model::{BOARD_SUBNET, Volume};
 use serde::Deserialize;
@@ -70,7 +70,7 @@ pub fn gateway() -> Ipv4Addr {
 }
 
 /// True if BuildKit runs, in the container that the next build would use.
-pub async fn is_running(engine: &Engine, excluded: &Excluded) -> bool {
+pub async fn is_running(engine: &ApiClient, excluded: &Excluded) -> bool {
     for name in names().filter(|name| !excluded.names.contains(name)) {
         let found = engine.get::<Inspected>(&format!("/containers/{name}/json")).await;
         // If its board does not answer, another one may have taken over.
@@ -82,12 +82,12 @@ pub async fn is_running(engine: &Engine, excluded: &Excluded) -> bool {
 }
 
 /// True if a reachable board has a cache. The cache outlives its container, which a user may have removed.
-pub async fn has_cache(engine: &Engine) -> bool {
+pub async fn has_cache(engine: &ApiClient) -> bool {
     !caches(engine).await.is_empty()
 }
 
 /// The names of the volumes with caches on boards that answer.
-async fn caches(engine: &Engine) -> Vec<String> {
+async fn caches(engine: &ApiClient) -> Vec<String> {
     let found = engine.get::<Volumes>("/volumes").await;
     let volumes = found.map(|found| found.volumes).unwrap_or_default();
     let is_there = |volume: &Volume| volume.status.as_ref().is_none_or(|status| !status.away);
@@ -99,7 +99,7 @@ async fn caches(engine: &Engine) -> Vec<String> {
 
 /// Removes the containers that have taken over from this one, and their caches: no build uses them any more. One that still runs stays until
 /// BuildKit is started again. `kept`: names that are no substitutes.
-pub async fn remove_substitutes(engine: &Engine, name: &str, kept: &[String]) {
+pub async fn remove_substitutes(engine: &ApiClient, name: &str, kept: &[String]) {
     let caches = caches(engine).await;
     let later = names().skip_while(|one| one != name).skip(1);
     let substitutes: Vec<String> = later
@@ -112,7 +112,7 @@ pub async fn remove_substitutes(engine: &Engine, name: &str, kept: &[String]) {
     }
 }
 
-async fn remove(engine: &Engine, name: &str) -> Result<(), Error> {
+async fn remove(engine: &ApiClient, name: &str) -> Result<(), Error> {
     let removed = engine
         .ask(Method::DELETE, &format!("/containers/{name}"), None)
         .await;
@@ -131,7 +131,7 @@ async fn remove(engine: &Engine, name: &str) -> Result<(), Error> {
 /// # Errors
 /// With the reason why it can't be started.
 pub async fn start(
-    engine: &Engine,
+    engine: &ApiClient,
     image: &str,
     registries: &Config,
     excluded: &Excluded,
@@ -170,7 +170,7 @@ pub fn names() -> impl Iterator<Item = String> {
 }
 
 async fn start_one(
-    engine: &Engine,
+    engine: &ApiClient,
     name: &str,
     image: &str,
     registries: &Config,
@@ -200,14 +200,14 @@ async fn start_one(
 
 /// Gives BuildKit its settings, and the certificate authorities that this board trusts. Without them it asks registries and name servers as it
 /// does elsewhere.
-async fn configure(engine: &Engine, container: &str, registries: &Config) {
+async fn configure(engine: &ApiClient, container: &str, registries: &Config) {
     let path = format!("{container}/archive?path={}", settings::FOLDER);
     let authorities = Path::new(settings::FOLDER).join(settings::AUTHORITIES);
     let authorities = tokio::fs::read(authorities).await.unwrap_or_default();
     let sent = async {
-        let archive = settings::archive(registries, &authorities)?.into();
+        let archive = client::Upload::bytes(settings::archive(registries, &authorities)?);
         engine
-            .send(Method::PUT, &path, "application/x-tar", archive)
+            .upload(model::api::Call::<()>::new("PUT", &path), archive, |_| {})
             .await
     };
     if let Err(error) = sent.await {
@@ -216,7 +216,7 @@ async fn configure(engine: &Engine, container: &str, registries: &Config) {
 }
 
 /// Limits the memory of a container by that of its board, which is known once the container is there.
-async fn limit(engine: &Engine, container: &str) -> Result<(), Error> {
+async fn limit(engine: &ApiClient, container: &str) -> Result<(), Error> {
     let shown: Value = engine.get(&format!("{container}/json")).await?;
     match limits(&shown) {
         Some(limits) => {
@@ -237,7 +237,7 @@ fn limits(shown: &Value) -> Option<Value> {
 
 /// Creates the container. Behind a proxy it is created twice, as the image's entrypoint is only known once a board has pulled the image.
 async fn create_for(
-    engine: &Engine,
+    engine: &ApiClient,
     name: &str,
     image: &str,
     registries: &Config,
@@ -261,7 +261,7 @@ async fn create_for(
 }
 
 async fn create(
-    engine: &Engine,
+    engine: &ApiClient,
     name: &str,
     image: &str,
     excluded: &Excluded,
@@ -301,7 +301,7 @@ mod tests {
     use model::AccessRole;
     use std::sync::{Arc, Mutex};
 
-    fn engine(first: StatusCode, second: StatusCode, leader: StatusCode) -> Engine {
+    fn engine(first: StatusCode, second: StatusCode, leader: StatusCode) -> ApiClient {
         let answer = move |name: &str| if name == NAME { first } else { second };
         let say = |status: StatusCode| (status, Json(json!({ "message": "why" })));
         let routes = Router::new()
@@ -318,7 +318,7 @@ mod tests {
                 "/containers/{name}/start",
                 post(async move |Path(name): Path<String>| say(answer(&name))),
             );
-        Engine::new(routes, AccessRole::Admin)
+        ApiClient::in_process(routes, AccessRole::Admin, "a test")
     }
 
     #[test]
@@ -337,7 +337,7 @@ mod tests {
         let has = async |volumes: Value| {
             let list = get(async move || Json(json!({ "Volumes": volumes })));
             let routes = Router::new().route("/volumes", list);
-            has_cache(&Engine::new(routes, AccessRole::Admin)).await
+            has_cache(&ApiClient::in_process(routes, AccessRole::Admin, "a test")).await
         };
         let lost = json!({ "Name": NAME, "Status": { "Away": true } });
         assert!(!has(json!([lost, { "Name": "db" }])).await);
@@ -357,7 +357,11 @@ mod tests {
                 )
             });
             let routes = Router::new().route("/containers/{name}/json", inspect);
-            is_running(&Engine::new(routes, AccessRole::Admin), &Excluded::default()).await
+            is_running(
+                &ApiClient::in_process(routes, AccessRole::Admin, "a test"),
+                &Excluded::default(),
+            )
+            .await
         };
         assert!(is_running_if(StatusCode::SERVICE_UNAVAILABLE).await);
         // The next build starts the first one.
@@ -385,7 +389,7 @@ mod tests {
             .route("/volumes", list)
             .route("/containers/{name}", remove.clone())
             .route("/volumes/{name}", remove);
-        let engine = Engine::new(routes, AccessRole::Admin);
+        let engine = ApiClient::in_process(routes, AccessRole::Admin, "a test");
         remove_substitutes(&engine, third, &[]).await;
         remove_substitutes(&engine, second, &[third.to_owned()]).await;
         assert!(asked.lock().unwrap().is_empty());
@@ -409,7 +413,7 @@ mod tests {
             .route("/containers/{name}/json", get(async move || Json(shown)))
             .route("/containers/create", create)
             .fallback(async || StatusCode::NO_CONTENT);
-        let engine = Engine::new(routes, AccessRole::Admin);
+        let engine = ApiClient::in_process(routes, AccessRole::Admin, "a test");
         let mut registries = Config::default();
         let excluded = Excluded::default();
         start(&engine, "image", &registries, &excluded).await.unwrap();

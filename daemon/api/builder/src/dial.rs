@@ -1,7 +1,7 @@
 //! The connection to BuildKit in its container, through `buildctl dial-stdio` as in `docker buildx`. It works for any board.
 
+use client::ApiClient;
 use futures::TryStreamExt as _;
-use httpd::Engine;
 use serde_json::json;
 use server::Error;
 use std::io;
@@ -22,7 +22,7 @@ const OUTPUT: u8 = 1;
 ///
 /// # Errors
 /// If the command can't be run.
-pub async fn dial(engine: &Engine, container: &str) -> Result<DuplexStream, Error> {
+pub async fn dial(engine: &ApiClient, container: &str) -> Result<DuplexStream, Error> {
     let command = json!({
         "AttachStdin": true, "AttachStdout": true, "AttachStderr": true, "Cmd": ["buildctl", "dial-stdio"],
     });
@@ -37,8 +37,11 @@ pub async fn dial(engine: &Engine, container: &str) -> Result<DuplexStream, Erro
         format!("/exec/{id}/start"),
         json!({ "Detach": false, "Tty": false }),
     );
-    let begun =
-        tokio::time::timeout(START_TIMEOUT, engine.start_exec(&path, &options, Box::pin(input))).await;
+    let begun = tokio::time::timeout(
+        START_TIMEOUT,
+        engine.start_exec(&path, &options, httpd::hijack::input(Box::pin(input))),
+    )
+    .await;
     let begun = begun.map_err(|_| Error::Unavailable("starting buildctl dial-stdio timed out".to_owned()))?;
     let output = begun.map_err(|error| Error::Unavailable(format!("buildctl dial-stdio: {error}")))?;
     tokio::spawn(async move {
@@ -103,7 +106,7 @@ mod tests {
                 post(async || Json(json!({ "Id": "a" }))),
             )
             .route("/exec/{id}/start", start);
-        let engine = Engine::new(engine_api, AccessRole::Admin);
+        let engine = ApiClient::in_process(engine_api, AccessRole::Admin, "a test");
         let mut connection = dial(&engine, "buildkit").await.unwrap();
         let mut read = Vec::new();
         let ended = timeout(START_TIMEOUT, connection.read_to_end(&mut read)).await;

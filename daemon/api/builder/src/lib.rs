@@ -39,10 +39,10 @@ use axum::response::Response;
 use axum::routing::post;
 use buildkit::BuildKit;
 use bytes::Bytes;
+use client::ApiClient;
 use content::SessionContent;
 use control::Control;
 use grpc::Connection;
-use httpd::Engine;
 use httpd::{HttpError, hijack};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
@@ -115,9 +115,11 @@ impl Builder {
 
     /// Says which Engine API has the containers: the one that these builds are a part of.
     pub fn set_engine_api(&self, engine_api: &Router) {
-        self.0
-            .buildkit
-            .set_engine(Engine::new(engine_api.clone(), AccessRole::Admin));
+        self.0.buildkit.set_engine(ApiClient::in_process(
+            engine_api.clone(),
+            AccessRole::Admin,
+            "the builder",
+        ));
     }
 
     /// Stops BuildKit on this board whenever it is idle, until `shutdown`.

@@ -95,13 +95,15 @@ pub async fn split_forwarded(
     let (mut parts, mut written) = request.into_parts();
     // A body is one piece.
     let own = if length > 0 { written.next().await } else { None };
-    set_input(&mut parts.extensions, written);
+    parts.extensions.extend(input(written));
     axum::http::Request::from_parts(parts, Box::pin(futures::stream::iter(own)))
 }
 
-/// Gives a request what its client would write on the connection. The output is the answer's body then.
-pub fn set_input(extensions: &mut Extensions, input: Stream<Bytes>) {
+/// The extensions that give a request what its client would write on the connection. The output is the answer's body then.
+pub fn input(input: Stream<Bytes>) -> Extensions {
+    let mut extensions = Extensions::new();
     extensions.insert(ForwardedInput(Arc::new(Mutex::new(Some(input)))));
+    extensions
 }
 
 /// The way to a request's client, if its connection may become a stream.

@@ -7,6 +7,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use exec::local::Stream;
 use futures::StreamExt as _;
+use model::ListReader;
 use model::errdefs::Error;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -70,66 +71,11 @@ impl<T: Serialize> Iterator for Pieces<T> {
 /// # Errors
 /// 503 if it breaks off, or is longer than `most` bytes; 500 if it is something else.
 pub async fn read_list<T: DeserializeOwned>(mut body: Stream<Bytes>, most: usize) -> Result<Vec<T>, Error> {
-    let mut list = Vec::new();
-    let (mut place, mut length, mut item) = (Place::default(), 0_usize, Vec::new());
+    let mut list = ListReader::new(most);
     while let Some(piece) = body.next().await {
-        let piece = piece.map_err(Error::Unavailable)?;
-        length = length.saturating_add(piece.len());
-        if length > most {
-            return Err(Error::Unavailable("the response is too large".to_owned()));
-        }
-        for byte in piece {
-            if !place.divides(byte) {
-                item.push(byte);
-                continue;
-            }
-            if !item.trim_ascii().is_empty() {
-                let parsed = serde_json::from_slice(&item);
-                list.push(parsed.map_err(Error::internal)?);
-            }
-            item.clear();
-        }
+        list.push(&piece.map_err(Error::Unavailable)?)?;
     }
-    if !place.ended {
-        return Err(Error::Unavailable(
-            "the response is not a complete JSON array".to_owned(),
-        ));
-    }
-    Ok(list)
-}
-
-/// A place in a list's text.
-#[derive(Default)]
-struct Place {
-    /// The number of brackets around it.
-    depth: usize,
-    quoted: bool,
-    escaped: bool,
-    ended: bool,
-}
-
-impl Place {
-    /// Goes on by a byte. True for the list's own brackets and commas.
-    fn divides(&mut self, byte: u8) -> bool {
-        match byte {
-            _ if self.escaped => self.escaped = false,
-            b'\\' if self.quoted => self.escaped = true,
-            b'"' => self.quoted = !self.quoted,
-            _ if self.quoted => {}
-            b'[' | b'{' => {
-                self.depth += 1;
-                return self.depth == 1;
-            }
-            b']' | b'}' => {
-                self.depth = self.depth.saturating_sub(1);
-                self.ended = self.depth == 0;
-                return self.ended;
-            }
-            b',' => return self.depth == 1,
-            _ => {}
-        }
-        false
-    }
+    list.finish()
 }
 
 #[cfg(test)]

@@ -1,13 +1,12 @@
 //! HTTP as the docker command speaks it: connections, bodies, query strings, errors, and connections that become streams.
 //!
-//! It serves the Engine API and the web page, and [`Engine`] calls the API without a connection. This crate must not know routes, or what a role may do.
+//! It serves the Engine API and the web page. This crate must not know routes, or what a role may do.
 
 pub mod body;
 pub mod form;
 mod gate;
 pub mod hijack;
 mod http_error;
-mod in_process;
 pub mod json_lines;
 mod json_list;
 mod query;
@@ -19,7 +18,6 @@ mod websocket;
 
 pub use gate::Admission;
 pub use http_error::HttpError;
-pub use in_process::Engine;
 pub use json_list::{JsonList, read_list};
 pub use query::{Query, parse_uri, query};
 pub use refusal::refusal_status;

@@ -1,4 +1,4 @@
-//! Roles of clients: one table from route to the least role. Routes that are not in it are for administrators.
+//! Roles of clients: tables from route to the least role, here for Docker's routes and in `model::api` for Bramble's. Other routes are for administrators.
 //!
 //! A client of the unix socket is an administrator, as in Docker. A TCP client has the role in its certificate. A follower checks a
 //! request before forwarding it, and names the client's role in a header, which is only trusted from managers.
@@ -10,9 +10,8 @@ use crate::{Error, host_access};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue, Method, Uri};
-use model::{AccessRole, Cluster, Node, Secret, ServiceSpec, WEB_PASSWORD, backup_secret};
+use model::{AccessRole, Node, ServiceSpec};
 use std::convert::Infallible;
-use std::sync::Arc;
 
 /// The role of the client on whose behalf a follower asks; stripped from external requests.
 pub const HEADER: &str = "bramble-role";
@@ -27,9 +26,6 @@ tokio::task_local! {
 pub fn current_author() -> Option<String> {
     AUTHOR.try_with(Clone::clone).ok().flatten()
 }
-
-/// The name of the secret with the key and the place of backups.
-pub const BACKUPS: &str = "bramble-backup";
 
 /// The client that asks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,14 +65,13 @@ impl Client {
         Self::known(request.extensions())
     }
 
-    /// A connection has a whole client; a call of [`httpd::Engine`] has only a role.
+    /// The client of a connection, or one within the daemon.
     fn known(extensions: &Extensions) -> Self {
+        let within = extensions.get::<model::InProcess>();
         extensions.get().cloned().unwrap_or_else(|| Self {
-            role: extensions.get().copied().unwrap_or(AccessRole::View),
+            role: within.map_or(AccessRole::View, |client| client.role),
             certificate: None,
-            author: extensions
-                .get::<AccessRole>()
-                .map(|role| format!("the web page ({role})")),
+            author: within.map(|client| format!("{} ({})", client.name, client.role)),
         })
     }
 
@@ -109,26 +104,6 @@ impl Client {
              and you have the role {}",
             self.role
         )))
-    }
-
-    /// The cluster as the client may see it.
-    pub fn visible(&self, mut cluster: Cluster) -> Cluster {
-        if self.role < AccessRole::Admin
-            && let Some(labels) = &mut cluster.spec.labels
-        {
-            labels.retain(|label, _| !label.starts_with(WEB_PASSWORD));
-        }
-        cluster
-    }
-
-    /// The secret as the client may see it. The URL of a backup repository may contain its server's password.
-    pub fn visible_secret(&self, mut secret: Arc<Secret>) -> Arc<Secret> {
-        if self.may_have_secret(&secret.spec.name).is_err()
-            && let Some(labels) = &mut Arc::make_mut(&mut secret).spec.labels
-        {
-            labels.remove(backup_secret::REPOSITORY);
-        }
-        secret
     }
 
     /// Tells the leader on whose behalf a request is made.
@@ -186,31 +161,14 @@ impl<S: Sync> FromRequestParts<S> for Client {
     }
 }
 
-/// Routes to look at: `*` is one part of a path, `**` one or more.
+/// Docker's routes to look at: `*` is one part of a path, `**` one or more.
 const VIEW: &[&str] = &[
     "/_ping",
     "/version",
     "/info",
     "/events",
-    "/bramble/address",
-    "/bramble/alerts",
-    "/bramble/applications",
-    "/bramble/apps",
-    "/bramble/apps/*",
-    "/bramble/board",
-    "/bramble/board/disks",
-    "/bramble/conditions",
-    "/bramble/discovery",
-    "/bramble/disks",
-    "/bramble/history",
-    "/bramble/https",
-    "/bramble/nodes/*/board",
     "/bramble/nodes/*/containers/*/json",
     "/bramble/nodes/*/containers/*/stats",
-    "/bramble/operations",
-    "/bramble/operations/*",
-    "/bramble/local-volumes",
-    "/bramble/takeover",
     "/metrics",
     "/system/df",
     "/swarm",
@@ -261,15 +219,18 @@ const DEPLOY: &[(Method, &str)] = &[
     (Method::DELETE, "/configs/*"),
     (Method::POST, "/images/create"),
     (Method::POST, "/auth"),
-    (Method::PUT, "/bramble/applications/*/start"),
-    (Method::PUT, "/bramble/applications/*/stop"),
-    (Method::PUT, model::CHECK_DEPLOYMENT_ROUTE),
-    (Method::POST, model::CREATE_DEPLOYMENT_ROUTE),
 ];
 
 /// The least role that a request needs. Paths come without the version.
 pub fn least(method: &Method, path: &str) -> AccessRole {
     let looks = [Method::GET, Method::HEAD].contains(method);
+    let asked = if looks { "GET" } else { method.as_str() };
+    let mut own = model::api::ROUTES
+        .iter()
+        .filter(|_| path.starts_with("/bramble/"));
+    if let Some(route) = own.find(|route| route.method == asked && matches(route.path, path)) {
+        return route.role;
+    }
     if looks && VIEW.iter().any(|pattern| matches(pattern, path)) {
         return AccessRole::View;
     }
@@ -288,10 +249,9 @@ fn matches(pattern: &str, path: &str) -> bool {
     let parts: Vec<&str> = path.split('/').skip(1).collect();
     let is = |pattern: &[&str], parts: &[&str]| {
         pattern.len() == parts.len()
-            && pattern
-                .iter()
-                .zip(parts)
-                .all(|(pattern, part)| pattern == part || (*pattern == "*" && !part.is_empty()))
+            && pattern.iter().zip(parts).all(|(pattern, part)| {
+                pattern == part || (pattern.starts_with(['*', '{']) && !part.is_empty())
+            })
     };
     match pattern.iter().position(|part| *part == "**") {
         None => is(&pattern, &parts),
@@ -350,20 +310,6 @@ mod tests {
         assert_eq!(Client::forwarded(&headers).role, View);
         visitor_of(Admin).mark(&mut headers);
         assert_eq!(Client::forwarded(&headers).role, Admin);
-    }
-
-    #[test]
-    fn only_administrators_see_the_record_of_a_password() {
-        let mut cluster = Cluster::default();
-        let labels = [(WEB_PASSWORD, "record"), ("site", "home")];
-        let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        cluster.spec.labels = Some(labels.into());
-        let seen = |role| visitor_of(role).visible(cluster.clone()).spec.labels;
-        assert_eq!(seen(Admin), cluster.spec.labels);
-        assert_eq!(
-            seen(Deploy),
-            Some([("site".to_owned(), "home".to_owned())].into())
-        );
     }
 
     fn visitor_of(role: AccessRole) -> Client {

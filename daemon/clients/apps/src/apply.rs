@@ -1,12 +1,11 @@
 //! Carries out the plan of a check.
 
-use crate::api::{self, Api};
+use crate::api;
 use crate::check::Check;
 use crate::plan::{Action, Kind};
 use crate::versions::{self, MAX_VERSIONS};
 use crate::{APP_LABEL, cluster, deployment, secrets, stepwise};
-use http::Method;
-use model::CREATE_DEPLOYMENT_ROUTE;
+use client::ApiClient;
 use model::errdefs::Error;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
@@ -16,7 +15,7 @@ use std::collections::BTreeSet;
 ///
 /// # Errors
 /// [`Error::Invalid`] unless the check is ready; [`Error::Conflict`] if the app has changed since the check; else the API's error.
-pub async fn apply(api: &dyn Api, check: &Check) -> Result<u32, Error> {
+pub async fn apply(api: &ApiClient, check: &Check) -> Result<u32, Error> {
     let (app, cluster) = (&check.name, &check.cluster);
     if !check.is_ready() {
         let first = check.problems.first().map(ToString::to_string);
@@ -27,9 +26,7 @@ pub async fn apply(api: &dyn Api, check: &Check) -> Result<u32, Error> {
     }
     let deployment = deployment::of(check)?;
     if check.is_reviewed {
-        let body = serde_json::to_value(deployment).map_err(Error::internal)?;
-        api.call(Method::POST, CREATE_DEPLOYMENT_ROUTE, Some(body))
-            .await?;
+        api.call(model::api::deploy(&deployment)).await?;
     } else {
         Box::pin(stepwise::deploy(api, app, cluster, deployment)).await?;
     }
@@ -38,7 +35,7 @@ pub async fn apply(api: &dyn Api, check: &Check) -> Result<u32, Error> {
 }
 
 /// Removes old versions, and the objects that neither a version nor the rollback of a service needs.
-async fn tidy(api: &dyn Api, check: &Check) {
+async fn tidy(api: &ApiClient, check: &Check) {
     let (app, cluster) = (check.name.as_str(), &check.cluster);
     let older: Vec<&versions::Version> = cluster.versions.iter().take(MAX_VERSIONS - 1).collect();
     let mut needed: BTreeSet<&str> = check.wanted.configs.keys().map(String::as_str).collect();

@@ -1,9 +1,10 @@
 //! Whether the boards have the memory that an app reserves.
 
-use crate::api::{self, Api};
+use crate::api;
 use crate::cluster::Cluster;
 use crate::problem::{Problem, Severity};
 use crate::translate::WantedService;
+use client::ApiClient;
 use model::errdefs::Error;
 use model::{Availability, Node, NodeState, Task, TaskSpec};
 
@@ -22,7 +23,7 @@ fn reserved(template: &TaskSpec) -> i64 {
 
 /// A warning if a service would wait for memory.
 pub(crate) async fn shortage(
-    api: &dyn Api,
+    api: &ApiClient,
     app: &str,
     services: &[WantedService],
     cluster: &Cluster,
@@ -33,11 +34,9 @@ pub(crate) async fn shortage(
     {
         return Ok(None);
     }
-    let mut tasks: Vec<Task> = api::get(
-        api,
-        &format!("/tasks?{}", api::filter("desired-state", "running")),
-    )
-    .await?;
+    let mut tasks: Vec<Task> = api
+        .get(&format!("/tasks?{}", api::filter("desired-state", "running")))
+        .await?;
     tasks.retain(|task| cluster.services_of(app).all(|own| own.id != task.service_id));
     let usable = cluster.nodes.iter().filter(|node| {
         node.status.state == NodeState::Ready && node.spec.availability == Availability::Active

@@ -2,7 +2,7 @@
 
 mod planning;
 
-use crate::api::{Api, EmptyCluster, members};
+use crate::api::{empty_cluster, members};
 use crate::cluster::Cluster;
 use crate::kept::Kept;
 use crate::load::{self, DOT_ENV, Loaded};
@@ -13,6 +13,7 @@ use crate::source::{Content, Source, Value};
 use crate::translate::{Wanted, translate};
 use crate::variables::{self, Variable};
 use crate::{data, lines, names, paths, secrets, text};
+use client::ApiClient;
 use model::Hidden;
 use model::errdefs::Error;
 use std::collections::BTreeSet;
@@ -93,7 +94,7 @@ pub struct Folder {
 ///
 /// # Errors
 /// If the API or the loader fails.
-pub async fn check(api: &dyn Api, loader: &Loader, name: &str, source: Source) -> Result<Check, Error> {
+pub async fn check(api: &ApiClient, loader: &Loader, name: &str, source: Source) -> Result<Check, Error> {
     check_with(api, loader, name, source, Choices::default()).await
 }
 
@@ -102,7 +103,7 @@ pub async fn check(api: &dyn Api, loader: &Loader, name: &str, source: Source) -
 /// # Errors
 /// If the API or the loader fails.
 pub async fn check_with(
-    api: &dyn Api,
+    api: &ApiClient,
     loader: &Loader,
     name: &str,
     source: Source,
@@ -124,7 +125,7 @@ pub async fn check_with(
 /// # Errors
 /// If the loader fails.
 pub async fn preview(loader: &Loader, name: &str, source: Source) -> Result<Check, Error> {
-    check(&EmptyCluster, loader, name, source).await
+    check(&empty_cluster(), loader, name, source).await
 }
 
 /// The value of a file's top-level `name`, if it is no variable.
@@ -229,7 +230,7 @@ impl Check {
 
     async fn run(
         &mut self,
-        api: &dyn Api,
+        api: &ApiClient,
         loader: &Loader,
         name: &str,
         choices: Choices,
@@ -252,7 +253,8 @@ impl Check {
         } else {
             self.name.clone()
         };
-        let api = if refusal.is_some() { &EmptyCluster } else { api };
+        let empty = empty_cluster();
+        let api = if refusal.is_some() { &empty } else { api };
         self.problems
             .extend(refusal.map(|text| Problem::error(None, text).of(Field::Name)));
         self.cluster = Cluster::read(api, &app).await?;

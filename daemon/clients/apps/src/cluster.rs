@@ -1,9 +1,10 @@
 //! The cluster's objects that a plan depends on.
 
 use crate::APP_LABEL;
-use crate::api::{self, Api, items, text};
+use crate::api::{self, items, text};
 use crate::translate::Wanted;
 use crate::versions::{self, Version};
+use client::ApiClient;
 use model::errdefs::Error;
 use model::{AppStatus, Node, PROJECT_LABEL, Service};
 use serde_json::Value as Json;
@@ -64,21 +65,21 @@ pub(crate) fn volume_name(volume: &Json) -> &str {
 }
 
 /// The containers of `docker compose`, of one project or of all.
-pub(crate) async fn containers(api: &dyn Api, project: Option<&str>) -> Result<Vec<Json>, Error> {
+pub(crate) async fn containers(api: &ApiClient, project: Option<&str>) -> Result<Vec<Json>, Error> {
     let label = project.map_or(PROJECT_LABEL.to_owned(), |name| format!("{PROJECT_LABEL}={name}"));
-    api::get(
-        api,
-        &format!("/containers/json?all=1&{}", api::filter("label", &label)),
-    )
+    api.get(&format!(
+        "/containers/json?all=1&{}",
+        api::filter("label", &label)
+    ))
     .await
 }
 
 impl Cluster {
     /// Reads all but the external configs.
-    pub async fn read(api: &dyn Api, app: &str) -> Result<Self, Error> {
+    pub async fn read(api: &ApiClient, app: &str) -> Result<Self, Error> {
         let configs = api::labelled(api, "configs", APP_LABEL, app).await?;
-        let services: Vec<Service> = api::get(api, "/services").await?;
-        let volumes: Json = api::get(api, "/volumes").await?;
+        let services: Vec<Service> = api.get("/services").await?;
+        let volumes: Json = api.get("/volumes").await?;
         let mounted = services
             .iter()
             .flat_map(|service| service.spec.task_template.volumes());
@@ -89,20 +90,21 @@ impl Cluster {
             versions: versions::among(&configs, status.as_ref()),
             status,
             configs,
-            secrets: api::get(api, "/secrets").await?,
+            secrets: api.get("/secrets").await?,
             services,
-            networks: api::get(api, "/networks").await?,
-            nodes: api::get(api, "/nodes").await?,
+            networks: api.get("/networks").await?,
+            nodes: api.get("/nodes").await?,
             volumes,
             is_project: !containers(api, Some(app)).await?.is_empty(),
         })
     }
 
     /// Adds the external configs that a project names.
-    pub async fn add_external_configs(&mut self, api: &dyn Api, wanted: &Wanted) -> Result<(), Error> {
+    pub async fn add_external_configs(&mut self, api: &ApiClient, wanted: &Wanted) -> Result<(), Error> {
         for (external, _) in wanted.configs.iter().filter(|(_, spec)| spec.is_none()) {
-            let found: Vec<Json> =
-                api::get(api, &format!("/configs?{}", api::filter("name", external))).await?;
+            let found: Vec<Json> = api
+                .get(&format!("/configs?{}", api::filter("name", external)))
+                .await?;
             self.configs
                 .extend(found.into_iter().filter(|config| name(config) == external));
         }

@@ -1,19 +1,17 @@
 //! Whether an app's new volumes get a data disk with room.
 
-use crate::api::{self, Api};
 use crate::cluster::Cluster;
 use crate::problem::{Problem, Severity};
 use crate::translate::WantedService;
-use model::{
-    Availability, DISKS_ROUTE, DataDisk, DiskList, DiskState, Node, NodeState, first_names, size_in_words,
-};
+use client::ApiClient;
+use model::{Availability, DataDisk, DiskState, Node, NodeState, first_names, size_in_words};
 
 /// A data disk with fewer free bytes has no room for another app.
 const MIN_FREE: u64 = 2_000_000_000;
 
 /// A warning if a new volume may go to a card although a board has a data disk, or to a disk that is nearly full.
 pub(crate) async fn shortage(
-    api: &dyn Api,
+    api: &ApiClient,
     services: &[WantedService],
     cluster: &Cluster,
 ) -> Option<Problem> {
@@ -43,7 +41,7 @@ pub(crate) async fn shortage(
         return None;
     }
     // The plan is valid without this advice.
-    let list: DiskList = api::get(api, DISKS_ROUTE).await.ok()?;
+    let list = api.call(model::api::disks()).await.ok()?;
     advice(&boards, &list.disks).map(|text| Problem::new(Severity::Warning, None, text))
 }
 

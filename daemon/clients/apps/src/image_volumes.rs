@@ -1,13 +1,14 @@
 //! Names the volumes that an image declares. Compose keeps such a volume when it recreates a container, but each new task would get an
 //! empty one.
 
-use crate::api::{self, Api, items, text};
+use crate::api::{self, items, text};
 use crate::cluster::Cluster;
 use crate::data::{Places, Substitutes};
 use crate::problem::{Problem, Severity};
 use crate::source::Source;
 use crate::translate::WantedService;
 use crate::{lines, names, ready};
+use client::ApiClient;
 use futures::future::join_all;
 use model::errdefs::Error;
 use model::{Mount, STACK_LABEL, Service, VolumeOptions};
@@ -20,7 +21,7 @@ const MAX_VOLUMES: usize = 32;
 
 /// Adds the volumes of images to an app's services.
 pub(crate) struct ImageVolumes<'a> {
-    pub api: &'a dyn Api,
+    pub api: &'a ApiClient,
     pub app: &'a str,
     pub source: &'a Source,
     pub cluster: &'a Cluster,
@@ -54,12 +55,10 @@ impl ImageVolumes<'_> {
         if entry.is_some_and(|entry| entry.file().contains(tagged)) {
             return None;
         }
-        api::get(
-            self.api,
-            &format!("/distribution/{}/volumes", service.spec.image()),
-        )
-        .await
-        .ok()
+        self.api
+            .get(&format!("/distribution/{}/volumes", service.spec.image()))
+            .await
+            .ok()
     }
 
     /// The paths to which an earlier deployment has given such volumes.
@@ -125,12 +124,10 @@ impl ImageVolumes<'_> {
 }
 
 /// The volumes that a service's running tasks have at a path.
-async fn anonymous_volumes(api: &dyn Api, service: &Service, target: &str) -> Result<Vec<String>, Error> {
-    let tasks: Vec<Json> = api::get(
-        api,
-        &format!("/tasks?{}", api::filter("service", service.id.as_str())),
-    )
-    .await?;
+async fn anonymous_volumes(api: &ApiClient, service: &Service, target: &str) -> Result<Vec<String>, Error> {
+    let tasks: Vec<Json> = api
+        .get(&format!("/tasks?{}", api::filter("service", service.id.as_str())))
+        .await?;
     let runs = |task: &&Json| task["Status"]["State"] == "running" && task["DesiredState"] == "running";
     let mut found = Vec::new();
     // Of several volumes, none can be adopted.
@@ -138,7 +135,7 @@ async fn anonymous_volumes(api: &dyn Api, service: &Service, target: &str) -> Re
         let id = text(&task["Status"]["ContainerStatus"]["ContainerID"]);
         // Only its own board knows a task's container.
         let path = format!("/bramble/nodes/{}/containers/{id}/json", text(&task["NodeID"]));
-        let container: Json = api::get(api, &path).await?;
+        let container: Json = api.get(&path).await?;
         let is_there = |mount: &&Json| {
             mount["Type"] == "volume" && text(&mount["Destination"]).trim_end_matches('/') == target
         };

@@ -1,10 +1,11 @@
 //! Pins images to digests, as the docker command does, so that all boards run the same image.
 
-use crate::api::{self, Api, items, text};
+use crate::api::{items, text};
 use crate::cluster::Cluster;
 use crate::lines;
 use crate::problem::{Problem, Severity};
 use crate::translate::WantedService;
+use client::ApiClient;
 use futures::future::join_all;
 use model::errdefs::Error;
 use model::{Platform, Reference, ServiceSpec};
@@ -52,14 +53,14 @@ fn is_same(wanted: &str, current: &str) -> bool {
         && (wanted.digest.is_none() || wanted.digest == current.digest)
 }
 
-async fn find(api: &dyn Api, name: &str) -> Result<Json, Error> {
-    let found = tokio::time::timeout(TIMEOUT, api::get(api, &format!("/distribution/{name}/json"))).await;
+async fn find(api: &ApiClient, name: &str) -> Result<Json, Error> {
+    let found = tokio::time::timeout(TIMEOUT, api.get(&format!("/distribution/{name}/json"))).await;
     found.unwrap_or_else(|_| Err(Error::Unavailable("no answer".to_owned())))
 }
 
 /// A service keeps its image as long as the file names the same tag: an edit is no update.
 async fn pin_one(
-    api: &dyn Api,
+    api: &ApiClient,
     cluster: &Cluster,
     service: &mut WantedService,
 ) -> Option<(Severity, String)> {
@@ -150,7 +151,7 @@ pub(crate) fn go_back(services: &mut [WantedService], earlier: &BTreeMap<String,
 }
 
 pub(crate) async fn pin(
-    api: &dyn Api,
+    api: &ApiClient,
     cluster: &Cluster,
     file: &str,
     services: &mut [WantedService],

@@ -1,12 +1,12 @@
 //! Gives each secret value of a source a secret of the cluster.
 
-use crate::api::Api;
 use crate::cluster::{self, Cluster};
 use crate::problem::{Field, Problem};
 use crate::source::{Content, Source, Value};
 use crate::translate::{OF_FILE, OF_VARIABLE};
 use crate::{APP_LABEL, names};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use client::ApiClient;
 use http::Method;
 use model::Hidden;
 use model::errdefs::Error;
@@ -41,7 +41,7 @@ fn name_in<'a>(source: &'a Source, field: &Field) -> Option<&'a String> {
 }
 
 /// True if a secret has this value. Nobody can read a secret, but only an update that repeats the value would succeed.
-async fn has_value(api: &dyn Api, cluster: &Cluster, name: &str, data: &str) -> Result<bool, Error> {
+async fn has_value(api: &ApiClient, cluster: &Cluster, name: &str, data: &str) -> Result<bool, Error> {
     let Some(secret) = cluster::named(&cluster.secrets, name) else {
         return Ok(false);
     };
@@ -51,7 +51,7 @@ async fn has_value(api: &dyn Api, cluster: &Cluster, name: &str, data: &str) -> 
         secret["Version"]["Index"]
     );
     let spec = json!({ "Name": name, "Labels": secret["Spec"]["Labels"], "Data": data });
-    match api.call(Method::POST, &path, Some(spec)).await {
+    match api.ask(Method::POST, &path, Some(spec)).await {
         Ok(_) => Ok(true),
         Err(error) if error.status() == 400 => Ok(false),
         Err(error) => Err(error),
@@ -59,7 +59,7 @@ async fn has_value(api: &dyn Api, cluster: &Cluster, name: &str, data: &str) -> 
 }
 
 pub(crate) async fn keep(
-    api: &dyn Api,
+    api: &ApiClient,
     app: &str,
     source: &Source,
     cluster: &Cluster,

@@ -45,7 +45,6 @@ mod translate;
 mod variables;
 mod versions;
 
-pub use api::Api;
 pub use apply::apply;
 pub use check::{Check, Choices, Folder, NamedFile, check, check_with, name_in, preview};
 pub use diff::Change;

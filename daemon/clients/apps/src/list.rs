@@ -1,8 +1,9 @@
 //! All that runs in a cluster, grouped into apps.
 
 use crate::APP_LABEL;
-use crate::api::{self, Api, text};
+use crate::api::{self, text};
 use crate::{cluster, status, versions};
+use client::ApiClient;
 use model::errdefs::Error;
 use model::{APP_ORIGIN_LABEL, APP_VERSION_LABEL, AppStatus, PROJECT_LABEL, Service};
 use serde_json::Value as Json;
@@ -114,13 +115,11 @@ fn sorted(mut apps: Vec<App>) -> Vec<App> {
 ///
 /// # Errors
 /// The API's error.
-pub async fn list(api: &dyn Api) -> Result<Vec<App>, Error> {
-    let mut apps = group(&api::get::<Vec<Service>>(api, "/services?status=true").await?);
-    let configs: Vec<Json> = api::get(
-        api,
-        &format!("/configs?{}", api::filter("label", APP_VERSION_LABEL)),
-    )
-    .await?;
+pub async fn list(api: &ApiClient) -> Result<Vec<App>, Error> {
+    let mut apps = group(&api.get::<Vec<Service>>("/services?status=true").await?);
+    let configs: Vec<Json> = api
+        .get(&format!("/configs?{}", api::filter("label", APP_VERSION_LABEL)))
+        .await?;
     for config in &configs {
         let (Some(name), number) = (cluster::label(config, APP_LABEL), versions::number(config)) else {
             continue;
@@ -146,7 +145,7 @@ pub async fn list(api: &dyn Api) -> Result<Vec<App>, Error> {
             desired: 1,
         });
     }
-    let statuses = status::query(api, "").await?;
+    let statuses = status::query(api, None).await?;
     for app in &mut apps {
         app.status = statuses
             .iter()

@@ -1,7 +1,8 @@
 //! The services of an app that don't run yet.
 
-use crate::api::{self, Api};
+use crate::api;
 use crate::versions::versions;
+use client::ApiClient;
 use model::errdefs::Error;
 use model::{RestartCondition, STACK_LABEL, Service, Task, TaskState, Timestamp, UpdateState};
 use spec::LabelOptions;
@@ -24,7 +25,7 @@ pub struct Waiting {
 ///
 /// # Errors
 /// The API's error.
-pub async fn waiting(api: &dyn Api, name: &str) -> Result<Vec<Waiting>, Error> {
+pub async fn waiting(api: &ApiClient, name: &str) -> Result<Vec<Waiting>, Error> {
     let query = api::filter("label", &format!("{STACK_LABEL}={name}"));
     if crate::status(api, name)
         .await?
@@ -38,12 +39,13 @@ pub async fn waiting(api: &dyn Api, name: &str) -> Result<Vec<Waiting>, Error> {
         .map(|newest| newest.created_at)
         .unwrap_or_default();
     let mut all = Vec::new();
-    for service in api::get::<Vec<Service>>(api, &format!("/services?status=true&{query}")).await? {
-        let tasks: Vec<Task> = api::get(
-            api,
-            &format!("/tasks?{}", api::filter("service", service.id.as_str())),
-        )
-        .await?;
+    for service in api
+        .get::<Vec<Service>>(&format!("/services?status=true&{query}"))
+        .await?
+    {
+        let tasks: Vec<Task> = api
+            .get(&format!("/tasks?{}", api::filter("service", service.id.as_str())))
+            .await?;
         all.extend(of_service(&service, &tasks, since));
     }
     Ok(all)

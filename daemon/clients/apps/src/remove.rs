@@ -1,8 +1,9 @@
 //! Removes an app. Its volumes always stay.
 
 use crate::APP_LABEL;
-use crate::api::{self, Api, items};
+use crate::api::{self, items};
 use crate::cluster;
+use client::ApiClient;
 use model::errdefs::Error;
 use model::{PROJECT_LABEL, STACK_LABEL, Service};
 use serde_json::Value as Json;
@@ -21,9 +22,9 @@ const NETWORK_PAUSES: [Duration; 3] = [
 ///
 /// # Errors
 /// [`Error::NotFound`], or the API's error.
-pub async fn remove(api: &dyn Api, name: &str) -> Result<Vec<String>, Error> {
+pub async fn remove(api: &ApiClient, name: &str) -> Result<Vec<String>, Error> {
     let query = api::filter("label", &format!("{STACK_LABEL}={name}"));
-    let services: Vec<Service> = api::get(api, &format!("/services?{query}")).await?;
+    let services: Vec<Service> = api.get(&format!("/services?{query}")).await?;
     let containers = cluster::containers(api, Some(name)).await?;
     if services.is_empty()
         && containers.is_empty()
@@ -36,7 +37,7 @@ pub async fn remove(api: &dyn Api, name: &str) -> Result<Vec<String>, Error> {
             .iter()
             .any(|label| cluster::label(object, label) == Some(name))
     };
-    let all: Json = api::get(api, "/volumes").await?;
+    let all: Json = api.get("/volumes").await?;
     let mut volumes: BTreeSet<String> = items(&all["Volumes"])
         .iter()
         .filter(is_own)
@@ -61,7 +62,7 @@ pub async fn remove(api: &dyn Api, name: &str) -> Result<Vec<String>, Error> {
         api::delete(api, "services", service.id.as_str()).await?;
     }
     for container in &containers {
-        api.call(
+        api.ask(
             http::Method::POST,
             &format!("/containers/{}/stop", cluster::id(container)),
             None,
@@ -73,7 +74,7 @@ pub async fn remove(api: &dyn Api, name: &str) -> Result<Vec<String>, Error> {
     for collection in ["configs", "secrets"] {
         remove_labelled(api, collection, STACK_LABEL, name).await?;
     }
-    let networks: Vec<Json> = api::get(api, "/networks").await?;
+    let networks: Vec<Json> = api.get("/networks").await?;
     let networks: Vec<&str> = networks.iter().filter(is_own).map(cluster::id).collect();
     for id in networks {
         // A network that another app has joined stays.
@@ -96,7 +97,7 @@ pub async fn remove(api: &dyn Api, name: &str) -> Result<Vec<String>, Error> {
 ///
 /// # Errors
 /// [`Error::Conflict`] if the app has services, or the API's error.
-pub async fn forget(api: &dyn Api, name: &str) -> Result<(), Error> {
+pub async fn forget(api: &ApiClient, name: &str) -> Result<(), Error> {
     if !api::labelled(api, "services", STACK_LABEL, name)
         .await?
         .is_empty()
@@ -109,7 +110,7 @@ pub async fn forget(api: &dyn Api, name: &str) -> Result<(), Error> {
     remove_labelled(api, "configs", APP_LABEL, name).await
 }
 
-async fn remove_labelled(api: &dyn Api, collection: &str, label: &str, name: &str) -> Result<(), Error> {
+async fn remove_labelled(api: &ApiClient, collection: &str, label: &str, name: &str) -> Result<(), Error> {
     for object in api::labelled(api, collection, label, name).await? {
         api::delete(api, collection, cluster::id(&object)).await?;
     }

@@ -1,23 +1,24 @@
 //! Asks the leader whether it would accept a deployment from this user.
 
-use crate::api::{self, Api};
 use crate::check::Check;
 use crate::problem::{Problem, Severity};
 use crate::{deployment, lines};
-use http::Method;
+use client::ApiClient;
+use model::DeploymentRemark;
 use model::errdefs::Error;
-use model::{CHECK_DEPLOYMENT_ROUTE, DeploymentRemark, DeploymentReview};
 
 /// The problems that the leader finds; none if its release has no deployments. `is_stored`: the source comes from the cluster, where a
 /// user with a lower role may have put it.
 pub(crate) async fn problems(
-    api: &dyn Api,
+    api: &ApiClient,
     check: &Check,
     is_stored: bool,
 ) -> Result<Option<Vec<Problem>>, Error> {
-    let body = serde_json::to_value(deployment::of(check)?).map_err(Error::internal)?;
-    let review: DeploymentReview = match api.call(Method::PUT, CHECK_DEPLOYMENT_ROUTE, Some(body)).await {
-        Ok(answer) => api::parse(CHECK_DEPLOYMENT_ROUTE, &answer)?,
+    let review = match api
+        .call(model::api::check_deployment(&deployment::of(check)?))
+        .await
+    {
+        Ok(review) => review,
         // Unknown routes are for administrators, so other roles get 403.
         Err(error) if matches!(error.status(), 403 | 404) => return Ok(None),
         Err(error) => return Err(error),

@@ -1,13 +1,14 @@
 //! A deployment by single requests, for a leader or board of release 97078229.
 
-use crate::api::{self, Api};
+use crate::api;
 use crate::cluster::{self, Cluster};
+use client::ApiClient;
 use http::Method;
 use model::errdefs::{Error, Reason};
 use model::{DeployedService, Deployment};
 use serde::Serialize;
 
-async fn create(api: &dyn Api, collection: &str, spec: &(impl Serialize + Sync)) -> Result<String, Error> {
+async fn create(api: &ApiClient, collection: &str, spec: &(impl Serialize + Sync)) -> Result<String, Error> {
     api::create(
         api,
         collection,
@@ -18,7 +19,7 @@ async fn create(api: &dyn Api, collection: &str, spec: &(impl Serialize + Sync))
 
 /// Deploying again does the rest after an error.
 pub(crate) async fn deploy(
-    api: &dyn Api,
+    api: &ApiClient,
     app: &str,
     cluster: &Cluster,
     mut deployment: Deployment,
@@ -66,7 +67,7 @@ pub(crate) async fn deploy(
         })
 }
 
-async fn change_services(api: &dyn Api, deployment: &Deployment) -> Result<(), Error> {
+async fn change_services(api: &ApiClient, deployment: &Deployment) -> Result<(), Error> {
     for network in &deployment.networks {
         create(api, "networks", network).await?;
     }
@@ -87,11 +88,11 @@ async fn change_services(api: &dyn Api, deployment: &Deployment) -> Result<(), E
     Ok(())
 }
 
-async fn put(api: &dyn Api, DeployedService { replaces, spec }: &DeployedService) -> Result<(), Error> {
+async fn put(api: &ApiClient, DeployedService { replaces, spec }: &DeployedService) -> Result<(), Error> {
     let Some(old) = replaces else {
         return create(api, "services", spec).await.map(drop);
     };
     let path = format!("/services/{}/update?version={}", old.id, old.version.index);
     let body = serde_json::to_value(spec).map_err(Error::internal)?;
-    api.call(Method::POST, &path, Some(body)).await.map(drop)
+    api.ask(Method::POST, &path, Some(body)).await.map(drop)
 }

@@ -1,10 +1,11 @@
 //! The versions of an app. Each is a config with a source, whose secrets are names of the cluster's secrets.
 
-use crate::api::{self, Api, text};
+use crate::api::{self, text};
 use crate::images::Pinned;
 use crate::source::{Source, Value};
 use crate::{APP_LABEL, names};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use client::ApiClient;
 use model::errdefs::Error;
 use model::{APP_ORIGIN_LABEL, APP_VERSION_LABEL, AppStatus, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -105,7 +106,7 @@ fn follow_board(source: &mut Source, board: &str) {
 ///
 /// # Errors
 /// The API's error.
-pub async fn versions(api: &dyn Api, name: &str) -> Result<Vec<Version>, Error> {
+pub async fn versions(api: &ApiClient, name: &str) -> Result<Vec<Version>, Error> {
     let configs = api::labelled(api, "configs", APP_LABEL, name).await?;
     Ok(among(&configs, crate::status(api, name).await?.as_ref()))
 }

@@ -2,34 +2,38 @@
 #![allow(clippy::unwrap_used)]
 
 use bramble_apps::{self as apps, Check, Loader, Severity, Source, ready};
-use bytes::Bytes;
-use http::Method;
-use model::errdefs::Error;
+use client::ApiClient;
+use http::{Method, Uri};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 /// A cluster that lists these objects, and records deletions. `tests/e2e` has real ones.
 #[derive(Default)]
 struct Cluster {
     lists: BTreeMap<&'static str, Value>,
-    deleted: Mutex<Vec<String>>,
-}
-
-#[async_trait::async_trait]
-impl apps::Api for Cluster {
-    async fn call(&self, method: Method, path: &str, _: Option<Value>) -> Result<Bytes, Error> {
-        let mut deleted = self.deleted.lock().unwrap();
-        deleted.extend((method == Method::DELETE).then(|| path.to_owned()));
-        let (route, query) = path.split_once('?').unwrap_or((path, ""));
-        let is_gone = deleted.iter().any(|path| path.starts_with(route));
-        let is_filtered = route == "/configs" && !query.contains(apps::APP_LABEL);
-        let list = self.lists.get(route).filter(|_| !is_gone && !is_filtered);
-        Ok(list.unwrap_or(&json!([])).to_string().into())
-    }
+    deleted: Arc<Mutex<Vec<String>>>,
 }
 
 impl Cluster {
+    fn client(&self) -> ApiClient {
+        let (lists, deleted) = (self.lists.clone(), self.deleted.clone());
+        let answer = async move |method: Method, uri: Uri| {
+            let (route, query) = (uri.path(), uri.query().unwrap_or_default());
+            let mut deleted = deleted.lock().unwrap();
+            deleted.extend((method == Method::DELETE).then(|| uri.to_string()));
+            let is_gone = deleted.iter().any(|path| path.starts_with(route));
+            let is_filtered = route == "/configs" && !query.contains(apps::APP_LABEL);
+            let list = lists.get(route).filter(|_| !is_gone && !is_filtered);
+            list.unwrap_or(&json!([])).to_string()
+        };
+        ApiClient::in_process(
+            axum::Router::new().fallback(answer),
+            model::AccessRole::Admin,
+            "a test",
+        )
+    }
+
     fn with(mut self, path: &'static str, list: Value) -> Self {
         self.lists.insert(path, list);
         self
@@ -37,7 +41,7 @@ impl Cluster {
 
     async fn check(&self, name: &str, source: Source) -> Check {
         let loader = Loader::unconfined().with_program(lab::packages::compose().unwrap());
-        apps::check(self, &loader, name, source).await.unwrap()
+        apps::check(&self.client(), &loader, name, source).await.unwrap()
     }
 
     /// The plan's mounts and the problems of a service with these mounts.
@@ -163,7 +167,7 @@ async fn secrets_stay_as_long_as_data_may_need_them() {
         let cluster = Cluster::default()
             .with("/services", services.clone())
             .with("/configs", json!([{ "ID": "version" }]));
-        apps::remove(&cluster, "a").await.unwrap();
+        apps::remove(&cluster.client(), "a").await.unwrap();
         let deleted = cluster.deleted.lock().unwrap();
         assert_eq!(
             deleted.contains(&"/configs/version".to_owned()),

@@ -2,9 +2,9 @@
 
 use anyhow::{Context as _, bail};
 use clap::Subcommand;
-use client::{ApiClient, explain_older_release};
-use http::Method;
-use model::{FLOATING_ROUTE, FloatingSetting, FloatingStatus};
+use client::ApiClient;
+use model::api;
+use model::{FloatingSetting, FloatingStatus};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -41,20 +41,12 @@ pub enum Address {
 
 pub async fn run(command: Option<Address>, api_client: &ApiClient) -> anyhow::Result<()> {
     let status = match command.unwrap_or(Address::Show) {
-        Address::Show => ask(api_client, Method::GET, "").await?,
+        Address::Show => api_client.call(api::floating_address()).await?,
         Address::Set { address } => set(api_client, &address).await?,
-        Address::Remove => ask(api_client, Method::DELETE, "").await?,
+        Address::Remove => api_client.call(api::remove_floating_address()).await?,
     };
     println!("{}", describe(&status));
     Ok(())
-}
-
-async fn ask(api_client: &ApiClient, method: Method, query: &str) -> anyhow::Result<FloatingStatus> {
-    let answer = api_client
-        .json(method, &format!("{FLOATING_ROUTE}{query}"), None)
-        .await;
-    answer
-        .map_err(|error| explain_older_release(error, "this board or the leader", "have a floating address"))
 }
 
 async fn set(api_client: &ApiClient, text: &str) -> anyhow::Result<FloatingStatus> {
@@ -64,10 +56,12 @@ async fn set(api_client: &ApiClient, text: &str) -> anyhow::Result<FloatingStatu
             FloatingSetting::ALLOWED
         )
     })?;
-    let stored = ask(api_client, Method::PUT, &format!("?setting={setting}")).await?;
+    let stored = api_client
+        .call(api::set_floating_address(&setting.to_string()))
+        .await?;
     let deadline = Instant::now() + HOLDER_TIMEOUT;
     loop {
-        let status = ask(api_client, Method::GET, "").await?;
+        let status = api_client.call(api::floating_address()).await?;
         let is_current = status.setting == stored.setting;
         if is_current && status.holder.is_some() {
             return Ok(status);

@@ -4,13 +4,14 @@ use crate::small_file::read;
 use crate::terminal::show_progress;
 use anyhow::ensure;
 use clap::{Args, Subcommand, ValueEnum};
-use client::{ApiClient, explain_older_release};
+use client::ApiClient;
 use http::Method;
 use jiff::SignedDuration;
 use model::alert::{
-    ALERTS_ROUTE, AlertOptions, AlertPing, AlertStatus, AlertTarget, ChatService, DeliveryFailure, PING,
-    TargetKind, TestResult, check_name, one_line,
+    AlertOptions, AlertPing, AlertStatus, AlertTarget, ChatService, DeliveryFailure, PING, TargetKind,
+    TestResult, check_name, one_line,
 };
+use model::api;
 use model::{Hidden, first_names};
 use serde_json::{Value, to_value};
 use std::path::{Path, PathBuf};
@@ -143,24 +144,17 @@ fn in_words(seconds: u32) -> String {
     format!("{:#}", SignedDuration::from_secs(seconds.into()))
 }
 
-fn explain(error: anyhow::Error) -> anyhow::Error {
-    explain_older_release(error, "this board or the leader", "send alerts")
-}
-
 pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> anyhow::Result<()> {
     match command.unwrap_or(Command::Ls) {
-        Command::Ls => print!(
-            "{}",
-            report(&api_client.get(ALERTS_ROUTE).await.map_err(explain)?)
-        ),
+        Command::Ls => print!("{}", report(&api_client.call(api::alerts()).await?)),
         Command::Add(asked) => add(api_client, *asked).await?,
         Command::Rm { name } => {
-            change(api_client, &format!("targets/{name}"), None).await?;
+            api_client.call(api::remove_alert_target(&name)).await?;
             println!("{name} is removed");
         }
         Command::Test { name } => test(api_client, name.as_deref()).await?,
         Command::Ping { url, .. } if url == "off" => {
-            change(api_client, "ping", None).await?;
+            api_client.call(api::stop_ping()).await?;
             println!(
                 "The ping is off. Pause its check too, or that service will report the cluster as dead."
             );
@@ -171,7 +165,7 @@ pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> any
                 interval_seconds: every,
                 root: read_if_given(root.as_deref())?,
             };
-            change(api_client, "ping", Some(to_value(ping)?)).await?;
+            api_client.call(api::set_ping(&ping)).await?;
             println!("The leader pings every {}.", in_words(every));
             test(api_client, Some(PING)).await?;
         }
@@ -180,7 +174,7 @@ pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> any
                 name: cluster_name,
                 wait_seconds: wait,
             };
-            change(api_client, "settings", Some(to_value(options)?)).await?;
+            api_client.call(api::set_alert_options(&options)).await?;
         }
     }
     Ok(())
@@ -188,19 +182,6 @@ pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> any
 
 fn read_if_given(path: Option<&Path>) -> anyhow::Result<Option<String>> {
     path.map(read).transpose()
-}
-
-/// Puts a setting, or deletes it if there is no body.
-async fn change(api_client: &ApiClient, path: &str, body: Option<Value>) -> anyhow::Result<()> {
-    let method = if body.is_some() {
-        Method::PUT
-    } else {
-        Method::DELETE
-    };
-    let answer = api_client
-        .ask(method, &format!("{ALERTS_ROUTE}/{path}"), body)
-        .await;
-    answer.map(drop).map_err(explain)
 }
 
 async fn add(api_client: &ApiClient, asked: Add) -> anyhow::Result<()> {
@@ -237,8 +218,8 @@ async fn add(api_client: &ApiClient, asked: Add) -> anyhow::Result<()> {
         .to_possible_value()
         .map(|kind| kind.get_name().to_owned());
     let name = asked.name.or(kind).unwrap_or_default();
-    let before: AlertStatus = api_client.get(ALERTS_ROUTE).await.map_err(explain)?;
-    change(api_client, &format!("targets/{name}"), Some(to_value(target)?)).await?;
+    let before: AlertStatus = api_client.call(api::alerts()).await?;
+    api_client.call(api::set_alert_target(&name, &target)).await?;
     match before.targets.iter().any(|old| old.name == name) {
         true => println!("The target {name} is replaced. To have several, give each its own --name."),
         false => println!("The target {name} is added."),
@@ -250,15 +231,10 @@ async fn add(api_client: &ApiClient, asked: Add) -> anyhow::Result<()> {
 }
 
 async fn test(api_client: &ApiClient, name: Option<&str>) -> anyhow::Result<()> {
-    let path = match name {
-        Some(name) => format!("{ALERTS_ROUTE}/targets/{name}/test"),
-        None => format!("{ALERTS_ROUTE}/test"),
-    };
     show_progress("Sending a test, for up to 20 seconds");
-    let results: Vec<TestResult> = api_client
-        .json(Method::POST, &path, None)
-        .await
-        .map_err(explain)?;
+    let results = api_client
+        .call(name.map_or_else(api::test_alerts, api::test_alert_target))
+        .await?;
     show_progress("");
     let mut failed = Vec::new();
     for TestResult { name, error } in results {

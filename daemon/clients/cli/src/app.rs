@@ -11,12 +11,12 @@ use crate::operation::{carry_out, follow_to_success};
 use crate::question::confirm;
 use anyhow::{Context as _, bail, ensure};
 use clap::Subcommand;
-use client::{ApiClient, explain_older_release};
+use client::ApiClient;
 use futures::future::join_all;
-use http::Method;
+use model::api;
 use model::{
-    AppUpdateMode, IMAGE_UPDATES_ROUTE, ImageUpdateState, ImageUpdateStatus, OperationSpec, RestoreApp,
-    Service, Timestamp, UpdateApp, first_names, short_digest, tag_and_digest,
+    AppUpdateMode, ImageUpdateState, ImageUpdateStatus, OperationSpec, RestoreApp, Service, Timestamp,
+    UpdateApp, first_names, short_digest, tag_and_digest,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -100,10 +100,6 @@ fn name(text: &str) -> Result<String, String> {
         .ok_or_else(|| "see docker service ls for names".to_owned())
 }
 
-fn explain(error: anyhow::Error) -> anyhow::Error {
-    explain_older_release(error, "the leader", "update apps")
-}
-
 pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> anyhow::Result<()> {
     match command.unwrap_or(Command::Ls) {
         Command::Manage(command) => Box::pin(manage::run(command, api_client)).await?,
@@ -130,8 +126,7 @@ pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> any
         }
         Command::Dismiss { service } => {
             for service in services_of(api_client, &service, Wanted::Failures).await? {
-                let path = format!("{IMAGE_UPDATES_ROUTE}/{service}/dismiss");
-                api_client.ask(Method::PUT, &path, None).await.map_err(explain)?;
+                api_client.call(api::dismiss_update(&service)).await?;
                 println!("{service} keeps its data");
             }
         }
@@ -185,12 +180,11 @@ async fn services_of(api_client: &ApiClient, name: &str, wanted: Wanted) -> anyh
 }
 
 async fn list(api_client: &ApiClient) -> anyhow::Result<Vec<ImageUpdateStatus>> {
-    api_client.get(IMAGE_UPDATES_ROUTE).await.map_err(explain)
+    Ok(api_client.call(api::image_updates()).await?)
 }
 
 async fn check(api_client: &ApiClient, service: &str) -> anyhow::Result<ImageUpdateStatus> {
-    let path = format!("{IMAGE_UPDATES_ROUTE}/{service}/check");
-    api_client.json(Method::PUT, &path, None).await.map_err(explain)
+    Ok(api_client.call(api::check_image(service)).await?)
 }
 
 fn check_error(app: &ImageUpdateStatus) -> Option<&str> {
@@ -235,9 +229,7 @@ async fn update_app(api_client: &ApiClient, name: &str) -> anyhow::Result<()> {
 
 /// Returns false if the service has no newer image.
 async fn update(api_client: &ApiClient, service: &str, is_of_whole_app: bool) -> anyhow::Result<bool> {
-    let app: ImageUpdateStatus = api_client
-        .get(&format!("{IMAGE_UPDATES_ROUTE}/{service}"))
-        .await?;
+    let app: ImageUpdateStatus = api_client.call(api::image_update(service)).await?;
     let ended = match (&app.operation, app.updates.newer, app.reason) {
         (Some(id), ..) => follow_to_success(api_client, id).await?,
         (None, Some(newer), _) => {
@@ -249,9 +241,7 @@ async fn update(api_client: &ApiClient, service: &str, is_of_whole_app: bool) ->
             match carry_out(api_client, &spec).await {
                 // The check may have started an automatic update.
                 Err(error) if client::status(&error) == Some(409) => {
-                    let app: ImageUpdateStatus = api_client
-                        .get(&format!("{IMAGE_UPDATES_ROUTE}/{service}"))
-                        .await?;
+                    let app: ImageUpdateStatus = api_client.call(api::image_update(service)).await?;
                     follow_to_success(api_client, &app.operation.ok_or(error)?).await?
                 }
                 ended => ended?,
@@ -267,8 +257,7 @@ async fn update(api_client: &ApiClient, service: &str, is_of_whole_app: bool) ->
 }
 
 async fn restore(api_client: &ApiClient, service: &str, is_confirmed: bool) -> anyhow::Result<()> {
-    let path = format!("{IMAGE_UPDATES_ROUTE}/{service}");
-    let app: ImageUpdateStatus = api_client.get(&path).await.map_err(explain)?;
+    let app: ImageUpdateStatus = api_client.call(api::image_update(service)).await?;
     let missing =
         || format!("{service} has no failed update with a backup: see bramble backup ls for other backups");
     let failure = app.updates.failure.with_context(missing)?;

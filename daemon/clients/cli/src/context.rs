@@ -3,7 +3,7 @@
 use anyhow::{Context as _, bail};
 use clap::{Subcommand, ValueEnum};
 use client::ApiClient;
-use http::Method;
+use model::api;
 use model::{AccessRole, Grant};
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -144,9 +144,7 @@ pub(crate) async fn run(command: Context, api_client: &ApiClient) -> anyhow::Res
             if !usable {
                 bail!("\"{id}\" is not a certificate ID: see bramble context ls");
             }
-            api_client
-                .ask(Method::DELETE, &format!("/bramble/contexts/{id}"), None)
-                .await?;
+            api_client.call(api::revoke_context(&id)).await?;
             println!("{id}");
             Ok(())
         }
@@ -172,7 +170,7 @@ fn open(output: &Path) -> anyhow::Result<Box<dyn Write>> {
 }
 
 async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
-    let grants: Vec<Grant> = api_client.get("/bramble/contexts").await?;
+    let grants: Vec<Grant> = api_client.call(api::contexts()).await?;
     if grants.is_empty() {
         eprintln!("There are no certificates yet: run bramble context create to create one.");
         return Ok(());

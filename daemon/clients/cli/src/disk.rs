@@ -4,9 +4,9 @@ use crate::question::ask;
 use crate::terminal::{show_progress, size, table};
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
-use client::{ApiClient, explain_older_release};
-use http::Method;
-use model::{BOARD_DISKS_ROUTE, DISKS_ROUTE, DataDisk, DiskAction, DiskList, DiskState};
+use client::ApiClient;
+use model::api;
+use model::{DataDisk, DiskAction, DiskList, DiskState};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -86,8 +86,7 @@ pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> any
 }
 
 async fn list(api_client: &ApiClient) -> anyhow::Result<DiskList> {
-    let all = api_client.get(DISKS_ROUTE).await;
-    all.map_err(|error| explain_older_release(error, "this board", "use data disks"))
+    Ok(api_client.call(api::disks()).await?)
 }
 
 /// The disk that a user means by `NAME`, `DEVICE` or `BOARD:DEVICE`.
@@ -120,15 +119,13 @@ async fn act(
     progress: &str,
 ) -> anyhow::Result<()> {
     // A board in no cluster knows no nodes.
-    let own: Vec<DataDisk> = api_client.get(BOARD_DISKS_ROUTE).await?;
-    let path = match own.iter().any(|own| own.node_id == disk.node_id) {
-        true => format!("{BOARD_DISKS_ROUTE}/{}", disk.id()),
-        false => format!("/bramble/nodes/{}/disks/{}", disk.node_id, disk.id()),
+    let own: Vec<DataDisk> = api_client.call(api::board_disks()).await?;
+    let call = match own.iter().any(|own| own.node_id == disk.node_id) {
+        true => api::change_disk(disk.id(), &action),
+        false => api::change_node_disk(&disk.node_id, disk.id(), &action),
     };
     show_progress(&format!("{}: {progress} …", disk.id()));
-    api_client
-        .ask(Method::POST, &path, Some(serde_json::to_value(action)?))
-        .await?;
+    api_client.call(call).await?;
     show_progress("");
     Ok(())
 }

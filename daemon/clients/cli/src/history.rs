@@ -2,8 +2,9 @@
 
 use crate::terminal::table;
 use clap::Args;
-use client::{ApiClient, explain_older_release};
-use model::{HISTORY_ROUTE, HistoryEntry, HistoryPage};
+use client::ApiClient;
+use model::api;
+use model::{HistoryEntry, HistoryPage};
 use std::path::PathBuf;
 
 pub(crate) const EXAMPLES: &str = "\
@@ -58,30 +59,23 @@ fn in_hours(time: &str) -> String {
 }
 
 impl History {
-    fn path(&self) -> String {
+    fn call(&self) -> api::Call<HistoryPage> {
         let limit = self.limit.or(self.logs.then_some(DEFAULT_STARTS));
-        let mut query = form_urlencoded::Serializer::new(String::new());
-        for (key, value) in [
-            ("since", self.since.as_deref().map(in_hours)),
-            ("until", self.until.as_deref().map(in_hours)),
-            ("board", self.board.clone()),
-            ("service", self.service.clone()),
-            ("logs", self.logs.then(|| "1".to_owned())),
-            ("limit", limit.map(|limit| limit.to_string())),
-        ] {
-            if let Some(value) = value {
-                query.append_pair(key, &value);
-            }
-        }
-        format!("{HISTORY_ROUTE}?{}", query.finish())
+        let [since, until] = [&self.since, &self.until].map(|time| time.as_deref().map(in_hours));
+        api::history(
+            since.as_deref(),
+            until.as_deref(),
+            self.board.as_deref(),
+            self.service.as_deref(),
+            self.logs,
+            limit,
+        )
     }
 }
 
 pub(crate) async fn run(options: History) -> anyhow::Result<()> {
-    let path = options.path();
-    let page = ApiClient::find(options.api)?.get(&path).await;
-    let page: HistoryPage =
-        page.map_err(|error| explain_older_release(error, "this board", "show a history"))?;
+    let call = options.call();
+    let page = ApiClient::find(options.api)?.call(call).await?;
     match (options.json, page.entries.is_empty()) {
         (true, _) => println!("{}", serde_json::to_string(&page)?),
         (false, true) => println!("No entry matches."),
@@ -127,7 +121,7 @@ mod tests {
             ..History::default()
         };
         let query = "since=336h&until=2026-12-24&board=a%26b&logs=1&limit=3";
-        assert_eq!(options.path(), format!("/bramble/history?{query}"));
+        assert_eq!(options.call().uri, format!("/bramble/history?{query}"));
         assert_eq!(["2d", "90m", "d"].map(in_hours), ["48h", "90m", "d"]);
     }
 }

@@ -3,8 +3,8 @@
 use crate::terminal::{ago, show_progress, size};
 use anyhow::bail;
 use clap::Subcommand;
-use client::{ApiClient, explain_older_release, status};
-use http::Method;
+use client::ApiClient;
+use model::api;
 use model::{Operation, OperationId, OperationSpec, OperationState, Timestamp};
 use std::io::IsTerminal as _;
 use std::time::Duration;
@@ -19,7 +19,6 @@ Examples:
 
 The managers run operations, so an operation continues when the command that started it exits.";
 
-const PATH: &str = "/bramble/operations";
 /// How often an operation is polled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long to retry while the cluster is unavailable, as during an election or a restart of this board's daemon.
@@ -63,7 +62,7 @@ fn id(text: &str) -> Result<String, String> {
 pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Result<()> {
     let ended = match command {
         Command::Ls { quiet } => {
-            let all = api_client.get(PATH).await.map_err(explain)?;
+            let all = api_client.call(api::operations()).await?;
             print!("{}", table(all, quiet, Timestamp::now()));
             return Ok(());
         }
@@ -77,10 +76,6 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
     Ok(())
 }
 
-fn explain(error: anyhow::Error) -> anyhow::Error {
-    explain_older_release(error, "the leader", "carry out operations")
-}
-
 /// Starts an operation and follows it to its end. Ctrl-C cancels it.
 ///
 /// # Errors
@@ -88,11 +83,7 @@ fn explain(error: anyhow::Error) -> anyhow::Error {
 pub(crate) async fn carry_out(api_client: &ApiClient, spec: &OperationSpec) -> anyhow::Result<Operation> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let id = OperationId::generate(&mut rand::rng());
-    let (path, spec) = (format!("{PATH}/{id}"), serde_json::to_value(spec)?);
-    api_client
-        .ask(Method::PUT, &path, Some(spec))
-        .await
-        .map_err(explain)?;
+    api_client.call(api::start_operation(id.as_str(), spec)).await?;
     let following = follow(api_client, id.as_str());
     tokio::pin!(following);
     tokio::select! {
@@ -119,10 +110,7 @@ pub(crate) async fn follow_to_success(api_client: &ApiClient, id: &OperationId) 
 }
 
 async fn cancel(api_client: &ApiClient, id: &str) -> anyhow::Result<()> {
-    let asked = api_client
-        .ask(Method::PUT, &format!("{PATH}/{id}/cancel"), None)
-        .await;
-    asked.map(drop).map_err(explain)
+    Ok(api_client.call(api::cancel_operation(id)).await?)
 }
 
 /// The error of an operation that a user has ended.
@@ -148,14 +136,14 @@ fn succeeded(operation: Operation) -> anyhow::Result<Operation> {
 
 /// Shows an operation's progress and notes, and returns it once it has ended.
 async fn follow(api_client: &ApiClient, id: &str) -> anyhow::Result<Operation> {
-    let (path, mut answered) = (format!("{PATH}/{id}"), Instant::now());
+    let mut answered = Instant::now();
     let (mut notes_shown, mut stage_shown) = (0, String::new());
     loop {
-        let operation: Operation = match api_client.get(&path).await {
+        let operation: Operation = match api_client.call(api::operation(id)).await {
             Ok(operation) => operation,
-            Err(error) if status(&error).is_some_and(|status| status < 500) => return Err(explain(error)),
+            Err(error) if error.status() < 500 => return Err(error.into()),
             Err(error) if answered.elapsed() > TIMEOUT => {
-                return Err(error.context(format!(
+                return Err(anyhow::Error::new(error).context(format!(
                     "the operation resumes when the cluster is available: see bramble operation follow {id}"
                 )));
             }

@@ -5,7 +5,7 @@ use anyhow::{bail, ensure};
 use clap::Args;
 use client::ApiClient;
 use futures::future::join_all;
-use http::Method;
+use model::api;
 use model::{Node, NodeState, Protocol};
 use std::path::PathBuf;
 
@@ -40,7 +40,7 @@ pub(crate) async fn run(arguments: Shutdown) -> anyhow::Result<()> {
             _ if node.protocol() < Protocol::V3 => {
                 bail!("{name} runs an older release, so no board was shut down: run poweroff on each board")
             }
-            _ => boards.push((name, format!("/bramble/nodes/{}/shutdown", node.id))),
+            _ => boards.push((name, node.id.as_str())),
         }
     }
     ensure!(!boards.is_empty(), "there is no board to shut down");
@@ -51,12 +51,7 @@ pub(crate) async fn run(arguments: Shutdown) -> anyhow::Result<()> {
             names.join(", ")
         ))?;
     }
-    let answers = join_all(
-        boards
-            .iter()
-            .map(|(_, path)| api_client.ask(Method::POST, path, None)),
-    )
-    .await;
+    let answers = join_all(boards.iter().map(|(_, id)| api_client.call(api::shut_down(id)))).await;
     for ((name, _), answer) in boards.iter().zip(&answers) {
         match answer {
             Ok(_) => println!("{name} is shutting down"),

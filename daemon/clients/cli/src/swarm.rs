@@ -2,11 +2,12 @@
 
 mod keys;
 mod report;
+pub(crate) mod settings;
 
 use clap::{ArgGroup, Subcommand, ValueEnum};
 use client::ApiClient;
-use client::change;
-use model::{ClusterSpec, TRUSTED_WORKERS, TrustedWorkers, VOLUME_AFFINITY, VOLUME_DRIVER, VolumeDriver};
+use model::settings::{TRUSTED_WORKERS, VOLUME_AFFINITY, VOLUME_DRIVER};
+use model::{ClusterSpec, TrustedWorkers, VolumeDriver};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -43,6 +44,13 @@ pub enum Swarm {
         /// Whether tasks stay with their local volumes, for services without the label bramble.volume_affinity.
         #[arg(long, value_name = "BOOL")]
         volume_affinity: Option<bool>,
+    },
+    /// List or change any settings of the cluster.
+    #[command(after_help = settings::EXAMPLES)]
+    Settings {
+        /// Settings to change together.
+        #[arg(value_name = "NAME=VALUE", value_parser = settings::assignment)]
+        changes: Vec<(&'static str, String)>,
     },
     /// Show or replace the join key, and list boards that lack the newest keys.
     #[command(after_help = keys::JOIN_KEY_EXAMPLES)]
@@ -98,6 +106,7 @@ pub(crate) async fn run(command: Swarm, api_client: &ApiClient) -> anyhow::Resul
             volume_driver,
             volume_affinity,
         } => update(api_client, trusted_workers, volume_driver, volume_affinity).await,
+        Swarm::Settings { changes } => settings::run(api_client, &changes).await,
         Swarm::JoinKey(asked) => keys::join_key(api_client, &asked).await,
         Swarm::LockOut(asked) => keys::lock_out(api_client, &asked).await,
     }
@@ -110,20 +119,17 @@ async fn update(
     volume_affinity: Option<bool>,
 ) -> anyhow::Result<()> {
     let set = |spec: &mut ClusterSpec| {
-        let labels = spec.labels.get_or_insert_default();
         if let Some(trusted) = trusted_workers {
-            let wanted = TrustedWorkers::from(trusted).as_str().to_owned();
-            labels.insert(TRUSTED_WORKERS.to_owned(), wanted);
+            TRUSTED_WORKERS.set(spec, Some(trusted.into()));
         }
         if let Some(driver) = volume_driver {
-            let wanted = VolumeDriver::from(driver).as_str().to_owned();
-            labels.insert(VOLUME_DRIVER.to_owned(), wanted);
+            VOLUME_DRIVER.set(spec, Some(driver.into()));
         }
-        if let Some(affinity) = volume_affinity {
-            labels.insert(VOLUME_AFFINITY.to_owned(), affinity.to_string());
+        if volume_affinity.is_some() {
+            VOLUME_AFFINITY.set(spec, volume_affinity);
         }
     };
-    change(api_client, "/swarm", set).await?;
+    api_client.change("/swarm", set).await?;
     println!("Swarm updated.");
     Ok(())
 }

@@ -3,9 +3,9 @@
 use crate::question::confirm;
 use anyhow::bail;
 use clap::Args;
-use client::{ApiClient, explain_older_release};
-use http::Method;
-use model::{TAKEOVER_ROUTE, TakeoverStatus};
+use client::ApiClient;
+use model::TakeoverStatus;
+use model::api;
 use std::path::PathBuf;
 
 pub const EXAMPLES: &str = "\
@@ -35,8 +35,7 @@ pub struct Takeover {
 
 pub async fn run(asked: Takeover) -> anyhow::Result<()> {
     let api_client = ApiClient::find(asked.api)?;
-    let status = api_client.get::<TakeoverStatus>(TAKEOVER_ROUTE).await;
-    let status = status.map_err(|error| explain_older_release(error, "this board", "take over"))?;
+    let status = api_client.call(api::takeover_status()).await?;
     let only_shows = asked.dry_run && status.standby;
     if let Some(obstacle) = status.obstacle(asked.force, true).filter(|_| !only_shows) {
         bail!(obstacle);
@@ -49,10 +48,10 @@ pub async fn run(asked: Takeover) -> anyhow::Result<()> {
     if !asked.yes {
         confirm(&format!("Is {} switched off?", status.manager))?;
     }
-    let (force, accepts) = (asked.force, !status.outdated.is_empty());
-    let path = format!("{TAKEOVER_ROUTE}?force={force}&accept-outdated={accepts}");
     eprintln!("Taking over …");
-    api_client.ask(Method::POST, &path, None).await?;
+    api_client
+        .call(api::take_over(asked.force, !status.outdated.is_empty()))
+        .await?;
     println!(
         "This board is the manager, and starts the services. If {0} returns, it joins as the standby. If it is gone for good: docker \
          node rm {0}",

@@ -1,43 +1,67 @@
 //! Changes of the cluster's objects: nodes, services, the swarm itself.
 
-use crate::{ApiClient, reason};
-use anyhow::Context as _;
+use crate::ApiClient;
 use http::Method;
 use model::Version;
-use model::errdefs::Reason;
+use model::errdefs::{Error, Reason};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// Tries of a change that conflicts with somebody else's.
 const TRIES: usize = 5;
 
+/// An object's spec, with the version that a change needs.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Object<S> {
-    version: Version,
-    spec: S,
+pub struct Object<S> {
+    /// Its version.
+    pub version: Version,
+    /// Its spec.
+    pub spec: S,
 }
 
-/// Changes the spec of the object at a path of the Engine API, and retries if a concurrent update wins.
-///
-/// # Errors
-/// The API's error.
-pub async fn change<S: DeserializeOwned + Serialize>(
-    api_client: &ApiClient,
-    path: &str,
-    apply: impl Fn(&mut S),
-) -> anyhow::Result<()> {
-    let mut tries = 0;
-    loop {
-        let mut object: Object<S> = api_client.get(path).await?;
-        apply(&mut object.spec);
-        let spec =
-            serde_json::to_value(&object.spec).with_context(|| format!("the specification of {path}"))?;
-        let update = format!("{path}/update?version={}", object.version.index);
-        tries += 1;
-        match api_client.ask(Method::POST, &update, Some(spec)).await {
-            Err(error) if reason(&error) == Some(Reason::OutOfSequence) && tries < TRIES => {}
-            answer => return answer.map(drop),
+impl ApiClient {
+    /// Changes the spec of the object at a path of the Engine API, and retries if a concurrent update wins.
+    ///
+    /// # Errors
+    /// The API's error.
+    pub async fn change<S: DeserializeOwned + Serialize>(
+        &self,
+        path: &str,
+        apply: impl Fn(&mut S),
+    ) -> Result<(), Error> {
+        let apply = |spec: &mut S| {
+            apply(spec);
+            Ok(())
+        };
+        self.try_change(path, apply).await.map(drop)
+    }
+
+    /// The same with a change that may be refused. Returns the new spec.
+    ///
+    /// # Errors
+    /// The error of `apply`, or the API's.
+    pub async fn try_change<S: DeserializeOwned + Serialize>(
+        &self,
+        path: &str,
+        apply: impl Fn(&mut S) -> Result<(), Error>,
+    ) -> Result<S, Error> {
+        let mut tries = 0;
+        loop {
+            let Object { version, mut spec } = self.get::<Object<S>>(path).await?;
+            apply(&mut spec)?;
+            let (update, body) = (
+                format!("{path}/update?version={}", version.index),
+                serde_json::to_value(&spec),
+            );
+            tries += 1;
+            match self
+                .ask(Method::POST, &update, Some(body.map_err(Error::internal)?))
+                .await
+            {
+                Err(error) if error.is(Reason::OutOfSequence) && tries < TRIES => {}
+                answer => return answer.map(|_| spec),
+            }
         }
     }
 }
@@ -92,7 +116,9 @@ mod tests {
                 tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service));
             }
         });
-        change(&ApiClient::new(socket), "/nodes/n1", |_: &mut Value| {}).await
+        Ok(ApiClient::new(socket)
+            .change("/nodes/n1", |_: &mut Value| {})
+            .await?)
     }
 
     #[tokio::test]

@@ -2,12 +2,12 @@
 
 use crate::credentials::Credentials;
 use crate::guesses::SignInThrottle;
-use crate::object::change;
 use crate::password;
 use crate::refusal::{Refusal, at};
 use crate::sessions::Sessions;
 use axum::http::{HeaderMap, header};
-use httpd::Engine;
+use client::ApiClient;
+use model::api;
 use model::errdefs::{Error, Reason};
 use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, HistoryEntry, Severity, Timestamp};
 use parking_lot::Mutex;
@@ -46,7 +46,7 @@ pub struct Settings {
 /// Authenticates users.
 pub(crate) struct Access {
     settings: Settings,
-    engine: Engine,
+    engine: ApiClient,
     sessions: Sessions,
     guesses: Arc<Mutex<SignInThrottle>>,
     /// Passwords are checked one at a time, which limits the rate and the cost of guesses from many addresses.
@@ -93,7 +93,7 @@ impl Access {
     ///
     /// # Errors
     /// If the system cannot provide random numbers.
-    pub fn new(settings: Settings, engine: &Engine) -> Result<Self, String> {
+    pub fn new(settings: Settings, engine: &ApiClient) -> Result<Self, String> {
         Ok(Self {
             sessions: Sessions::new(settings.join_key.clone())?,
             settings,
@@ -158,12 +158,8 @@ impl Access {
         });
         let record = record.await.map_err(Error::internal)?;
         let record = record.map_err(Error::Invalid).map_err(at("new"))?;
-        let set = |spec: &mut ClusterSpec| {
-            let labels = spec.labels.get_or_insert_default();
-            labels.insert(password::label(role), record.clone());
-            Ok(())
-        };
-        change(&self.engine, "/swarm", set).await?;
+        let set = |spec: &mut ClusterSpec| model::settings::password(role).set(spec, Some(record.clone()));
+        self.engine.change("/swarm", set).await?;
         // Update the cache now: a worker only receives the change seconds later.
         let mut known = self.credentials.lock().await;
         if let Some((at, credentials)) = &mut *known {
@@ -275,7 +271,7 @@ impl Access {
             Error::Unavailable(text.to_owned()).because(is_refused.then_some(Reason::NoClusterAccess))
         })?;
         let labels = cluster.spec.labels.unwrap_or_default();
-        let first = match labels.contains_key(model::WEB_PASSWORD) {
+        let first = match model::settings::ADMIN_PASSWORD.is_set(&labels) {
             true => None,
             false => Some(self.first().await?),
         };
@@ -284,7 +280,7 @@ impl Access {
 
     /// The initial password, derived from the join key.
     async fn first(&self) -> Result<Hidden<String>, Error> {
-        let report: BoardReport = self.engine.get("/bramble/board").await?;
+        let report: BoardReport = self.engine.call(api::board()).await?;
         // The join key of another cluster, named on this board's card, must not give access to this cluster.
         let is_meant = match (&report.cluster, &self.settings.cluster) {
             (Some(cluster), Some(card)) => cluster.eq_ignore_ascii_case(card),

@@ -52,7 +52,11 @@ pub(crate) fn settings() -> Settings {
 }
 
 fn access_by(router: Router) -> Access {
-    Access::new(settings(), &Engine::new(router, AccessRole::View)).unwrap()
+    Access::new(
+        settings(),
+        &ApiClient::in_process(router, AccessRole::View, "a test"),
+    )
+    .unwrap()
 }
 
 fn bearer(token: &str) -> HeaderMap {
@@ -67,7 +71,7 @@ async fn the_first_password_lets_in_until_another_is_chosen() {
     let token = before.sign_in(first.clone(), FROM).await.unwrap();
     assert_eq!(before.role(&bearer(&token)).await, Ok(AccessRole::Admin));
     let record = password::record(&Hidden::new("correct horse".to_owned())).unwrap();
-    let after = access(json!({ (model::WEB_PASSWORD): record }), "home");
+    let after = access(json!({ "bramble.web_password": record }), "home");
     assert!(matches!(
         after.role(&bearer(&token)).await,
         Err(Error::Unauthorized(_))
@@ -82,7 +86,7 @@ async fn the_first_password_lets_in_until_another_is_chosen() {
 #[tokio::test]
 async fn each_role_has_its_own_password() {
     let record = |password: &str| password::record(&Hidden::new(password.to_owned())).unwrap();
-    let label = password::label(AccessRole::View);
+    let label = model::settings::password(AccessRole::View).label.to_owned();
     let with = access(json!({ (label): record("only looking") }), "home");
     let token = with.sign_in("only looking".to_owned(), FROM).await.unwrap();
     assert_eq!(with.role(&bearer(&token)).await, Ok(AccessRole::View));
@@ -143,7 +147,10 @@ async fn an_owner_does_not_queue_behind_addresses_that_guess() {
 #[tokio::test]
 async fn a_lesser_password_gives_no_more_guesses() {
     let record = password::record(&Hidden::new("only looking".to_owned())).unwrap();
-    let access = access(json!({ (password::label(AccessRole::View)): record }), "home");
+    let access = access(
+        json!({ (model::settings::password(AccessRole::View).label.to_owned()): record }),
+        "home",
+    );
     let before = Instant::now();
     for (password, lets_in) in [
         ("guess", false),
@@ -162,7 +169,7 @@ async fn a_lesser_password_gives_no_more_guesses() {
 #[tokio::test(start_paused = true)]
 async fn a_guess_counts_even_if_nobody_waits_for_the_answer() {
     let record = password::record(&Hidden::new("correct horse".to_owned())).unwrap();
-    let access = access(json!({ (model::WEB_PASSWORD): record }), "home");
+    let access = access(json!({ "bramble.web_password": record }), "home");
     let guess = || access.sign_in("guess".to_owned(), FROM);
     assert!(matches!(guess().await, Err(Error::Unauthorized(_))));
     for _ in 0..4 {
@@ -187,7 +194,7 @@ fn change(role: &str, old: &str, new: &str) -> NewPassword {
 async fn administrators_change_passwords_by_their_own() {
     let first = password::first(&Hidden::new("key".to_owned())).reveal().clone();
     let record = password::record(&Hidden::new("only looking".to_owned())).unwrap();
-    let view = password::label(AccessRole::View);
+    let view = model::settings::password(AccessRole::View).label.to_owned();
     let (access, taken) = changeable(&json!({ (view.as_str()): record }));
     let admin = bearer(&access.sign_in(first.clone(), FROM).await.unwrap());
     let guest = bearer(&access.sign_in("only looking".to_owned(), FROM).await.unwrap());
@@ -229,7 +236,9 @@ async fn administrators_change_passwords_by_their_own() {
     ] {
         let form = change(role, &first, new);
         assert_eq!(access.change_password(&admin, FROM, form).await, Ok(is_own));
-        let label = password::label(AccessRole::parse(role).unwrap());
+        let label = model::settings::password(AccessRole::parse(role).unwrap())
+            .label
+            .to_owned();
         let now = taken.lock()[label.as_str()].clone();
         assert!(now.is_string() && now != record, "{now}");
         let token = access.sign_in(new.to_owned(), FROM).await.unwrap();
@@ -248,13 +257,20 @@ async fn administrators_change_passwords_by_their_own() {
 async fn a_new_join_key_ends_all_sessions_and_the_first_password() {
     let [old, new] = ["old", "new"].map(|key| Hidden::new(key.to_owned()));
     let record = password::record(&Hidden::new("only looking".to_owned())).unwrap();
-    let engine_api = engine_api(&json!({ (password::label(AccessRole::View)): record }), "home");
+    let engine_api = engine_api(
+        &json!({ (model::settings::password(AccessRole::View).label.to_owned()): record }),
+        "home",
+    );
     let (keys, join_key) = watch::channel(Some(old.clone()));
     let settings = Settings {
         join_key,
         ..settings()
     };
-    let access = Access::new(settings, &Engine::new(engine_api, AccessRole::View)).unwrap();
+    let access = Access::new(
+        settings,
+        &ApiClient::in_process(engine_api, AccessRole::View, "a test"),
+    )
+    .unwrap();
     let first = |key: &Hidden<String>| password::first(key).reveal().clone();
     let admin = access.sign_in(first(&old), FROM).await.unwrap();
     let viewer = access.sign_in("only looking".to_owned(), FROM).await.unwrap();

@@ -2,11 +2,11 @@
 
 use crate::boards::Level;
 use crate::refusal::Refusal;
-use axum::http::Method;
-use httpd::Engine;
+use client::ApiClient;
+use model::Timestamp;
+use model::api;
 use model::errdefs::Error;
 use model::https::{CertificateStatus, RouteStatus};
-use model::{FLOATING_ROUTE, Timestamp};
 use serde::Deserialize;
 
 /// The form of the floating address.
@@ -21,19 +21,17 @@ pub(crate) struct Form {
 ///
 /// # Errors
 /// The API's error: at the field, if the address is invalid or in use.
-pub(crate) async fn change(engine: &Engine, form: &Form) -> Result<&'static str, Refusal> {
+pub(crate) async fn change(engine: &ApiClient, form: &Form) -> Result<&'static str, Refusal> {
     let (setting, done) = match form.act.as_str() {
         "set" => (form.address.trim(), "The floating address is set."),
         "dhcp" => ("dhcp", "The boards ask your router for an address."),
         "remove" => {
-            engine.ask(Method::DELETE, FLOATING_ROUTE, None).await?;
+            engine.call(api::remove_floating_address()).await?;
             return Ok("The floating address is removed.");
         }
         other => return Err(Error::Invalid(format!("The action \"{other}\" is not available here.")).into()),
     };
-    let setting: String = form_urlencoded::byte_serialize(setting.as_bytes()).collect();
-    let path = format!("{FLOATING_ROUTE}?setting={setting}");
-    match engine.ask(Method::PUT, &path, None).await {
+    match engine.call(api::set_floating_address(setting)).await {
         Ok(_) => Ok(done),
         Err(error) => {
             let is_mistake = form.act == "set" && matches!(error.status(), 400 | 409);
@@ -91,7 +89,7 @@ mod tests {
                 _ => Error::Unavailable("no leader".to_owned()),
             }))
         });
-        let engine = Engine::new(api, AccessRole::Admin);
+        let engine = ApiClient::in_process(api, AccessRole::Admin, "a test");
         for (address, field) in [
             (" 10.0.0.1 ", Some("address")),
             ("a&b", Some("address")),

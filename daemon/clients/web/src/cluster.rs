@@ -2,13 +2,14 @@
 
 use crate::conditions;
 use crate::refusal::readable;
+use client::ApiClient;
 use futures::future::join_all;
-use httpd::Engine;
+use model::api;
 use model::errdefs::Error;
-use model::https::{HTTPS_ROUTE, HttpsStatus};
+use model::https::HttpsStatus;
 use model::{
-    AccessRole, BoardReport, CONDITIONS_ROUTE, Condition, FLOATING_ROUTE, FloatingStatus, Labels, Node,
-    NodeId, NodeState, OPERATIONS_ROUTE, Operation, Service, Task, Timestamp,
+    AccessRole, BoardReport, Condition, FloatingStatus, Labels, Node, NodeId, NodeState, Operation, Service,
+    Task, Timestamp,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -53,7 +54,7 @@ pub(crate) struct ClusterState {
     pub containers: Vec<Container>,
     /// The floating address, as this board sees it; none without an answer.
     pub floating: Option<FloatingStatus>,
-    /// Routes and their certificates; none without an answer, as from a leader of an earlier release.
+    /// Routes and their certificates; none without an answer.
     pub https: Option<HttpsStatus>,
 }
 
@@ -137,7 +138,7 @@ impl ClusterState {
 
 /// Fetches and caches the cluster's state.
 pub(crate) struct Observer {
-    engine: Engine,
+    engine: ApiClient,
     last: Mutex<Option<Look>>,
     /// The number of changes that were made by the page itself.
     changes: AtomicUsize,
@@ -154,7 +155,7 @@ struct Look {
 }
 
 impl Observer {
-    pub fn new(engine: &Engine) -> Self {
+    pub fn new(engine: &ApiClient) -> Self {
         Self {
             engine: engine.with_role(AccessRole::View),
             last: Mutex::default(),
@@ -199,9 +200,9 @@ impl Observer {
     /// Fetches everything except the given reports. `known`: the previous list of containers.
     async fn look(&self, reports: &BTreeMap<NodeId, BoardReport>, known: &[Container]) -> ClusterState {
         let (own, floating, conditions, containers, nodes) = futures::join!(
-            self.ask("/bramble/board"),
-            self.ask(FLOATING_ROUTE),
-            self.list(CONDITIONS_ROUTE),
+            self.ask(api::board()),
+            self.ask(api::floating_address()),
+            self.ask(api::conditions()),
             within(CONTAINERS_TIMEOUT, self.engine.list(CONTAINERS)),
             self.list::<Node>("/nodes")
         );
@@ -224,8 +225,8 @@ impl Observer {
         };
         let (reports, operations, https, services, tasks) = futures::join!(
             join_all(nodes.iter().map(|node| self.report(node, reports.get(&node.id)))),
-            self.list::<Operation>(OPERATIONS_ROUTE),
-            self.ask(HTTPS_ROUTE),
+            self.ask(api::operations()),
+            self.ask(api::https()),
             self.list::<Service>("/services?status=true"),
             self.list::<Task>("/tasks")
         );
@@ -252,8 +253,8 @@ impl Observer {
         }
     }
 
-    async fn ask<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
-        within(ANSWER_TIMEOUT, self.engine.get(path)).await
+    async fn ask<T: DeserializeOwned>(&self, call: api::Call<T>) -> Result<T, Error> {
+        within(ANSWER_TIMEOUT, self.engine.call(call)).await
     }
 
     async fn list<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, Error> {
@@ -266,10 +267,7 @@ impl Observer {
         }
         let report = match known {
             Some(report) => report.clone(),
-            None => {
-                let path = format!("/bramble/nodes/{}/board", node.id);
-                self.ask(&path).await.ok()?
-            }
+            None => self.ask(api::node_board(node.id.as_str())).await.ok()?,
         };
         Some((node.id.clone(), report))
     }
@@ -291,7 +289,7 @@ mod tests {
     #[tokio::test]
     async fn a_cluster_that_does_not_tell_its_services_is_not_empty() {
         let router = Router::new().route("/nodes", get(async || Json(json!([{ "ID": "n1" }]))));
-        let observer = Observer::new(&Engine::new(router, AccessRole::View));
+        let observer = Observer::new(&ApiClient::in_process(router, AccessRole::View, "a test"));
         let state = observer.state().await;
         assert!(state.silence.is_some() && state.nodes.len() == 1);
     }
@@ -311,7 +309,7 @@ mod tests {
             }
         });
         let router = Router::new().route("/containers/json", containers);
-        let observer = Observer::new(&Engine::new(router, AccessRole::View));
+        let observer = Observer::new(&ApiClient::in_process(router, AccessRole::View, "a test"));
         for _look in 0..2 {
             assert_eq!(observer.state().await.containers.len(), 1);
             tokio::time::advance(MAX_AGE).await;
@@ -327,7 +325,7 @@ mod tests {
             ready(Json(json!([])))
         });
         let router = Router::new().route("/nodes", nodes);
-        let observer = Observer::new(&Engine::new(router, AccessRole::View));
+        let observer = Observer::new(&ApiClient::in_process(router, AccessRole::View, "a test"));
         for looks in 1..3 {
             observer.note_change();
             for _window in 0..3 {
@@ -352,7 +350,7 @@ mod tests {
             "/bramble/nodes/n1/board",
             counted(&asked[1], json!({ "Name": "kitchen" })),
         );
-        let observer = Observer::new(&Engine::new(router, AccessRole::View));
+        let observer = Observer::new(&ApiClient::in_process(router, AccessRole::View, "a test"));
         for (pause, counts) in [(0, [1, 1]), (2, [2, 1]), (2, [3, 1]), (3, [4, 2])] {
             tokio::time::advance(Duration::from_secs(pause)).await;
             for _window in 0..3 {

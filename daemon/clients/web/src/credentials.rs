@@ -38,8 +38,8 @@ impl Credentials {
     /// Those that hold in a cluster. `labels`: of its spec. `first`: the administrators' password until they choose one, if it is known.
     pub fn new(labels: &Labels, first: Option<Hidden<String>>) -> Self {
         let chosen = |role| {
-            let record = labels.get(&password::label(role))?;
-            Some((role, Credential::Chosen(Hidden::new(record.clone()))))
+            let record = model::settings::password(role).get(labels)?;
+            Some((role, Credential::Chosen(Hidden::new(record))))
         };
         let mut all: BTreeMap<_, _> = AccessRole::ALL.into_iter().filter_map(chosen).collect();
         if let Some(first) = first {
@@ -87,7 +87,10 @@ mod tests {
     #[test]
     fn a_password_is_of_one_role_only() {
         let record = password::record(&hidden("only looking")).unwrap();
-        let labels = Labels::from([(password::label(AccessRole::View), record)]);
+        let labels = Labels::from([(
+            model::settings::password(AccessRole::View).label.to_owned(),
+            record,
+        )]);
         let credentials = Credentials::new(&labels, Some(hidden("the first")));
         for (password, role, other) in [
             ("only looking\n", AccessRole::Deploy, Some(AccessRole::View)),
@@ -105,7 +108,10 @@ mod tests {
     #[test]
     fn the_first_password_counts_until_another_is_chosen() {
         let record = password::record(&hidden("correct horse")).unwrap();
-        let labels = Labels::from([(password::label(AccessRole::Admin), record)]);
+        let labels = Labels::from([(
+            model::settings::password(AccessRole::Admin).label.to_owned(),
+            record,
+        )]);
         let first = || Some(hidden("the first"));
         let role =
             |credentials: &Credentials, password| credentials.opened_by(password).map(|(role, _)| role);

@@ -1,7 +1,7 @@
 //! Resolves an image name to a digest, as the docker command does before it creates or updates a service. All boards then run the same
 //! image, and an unknown name is rejected at once.
 
-use httpd::Engine;
+use client::ApiClient;
 use model::distribution::{Distribution, Fallback};
 use model::errdefs::Error;
 use model::{Platform, TaskSpec, Timestamp};
@@ -25,7 +25,7 @@ pub(crate) struct Image {
 ///
 /// # Errors
 /// The API's error, if the image does not exist.
-pub(crate) async fn find(engine: &Engine, name: &str) -> Result<Image, Error> {
+pub(crate) async fn find(engine: &ApiClient, name: &str) -> Result<Image, Error> {
     let name = name.trim();
     if name.is_empty() {
         return Err(Error::Invalid(
@@ -145,7 +145,7 @@ mod tests {
     use model::AccessRole;
     use serde_json::json;
 
-    fn engine() -> Engine {
+    fn engine() -> ApiClient {
         let found = json!({
             "Descriptor": { "digest": "sha256:00" },
             "Platforms": [{ "architecture": "arm", "os": "linux", "variant": "v7" }, { "architecture": "", "os": "" }],
@@ -161,7 +161,7 @@ mod tests {
                 "/distribution/away:5000/a/json",
                 get(async || StatusCode::INTERNAL_SERVER_ERROR),
             );
-        Engine::new(router, AccessRole::View)
+        ApiClient::in_process(router, AccessRole::View, "a test")
     }
 
     #[test]

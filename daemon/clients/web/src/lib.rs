@@ -27,7 +27,6 @@ mod html;
 mod image;
 mod logs;
 mod lookups;
-mod object;
 mod operations;
 mod order;
 mod page;

@@ -1,17 +1,15 @@
 //! Data that only some places show. Rendering asks for it without waiting; it is fetched in the background, and shared by all browsers of a role.
 
-use crate::actions::{AppsApi, admin_client};
 use crate::cluster::ClusterState;
 use crate::refusal::of_workflow;
 use crate::usage;
 use axum::http::Method;
 use bytes::Bytes;
-use httpd::Engine;
+use client::ApiClient;
 use model::AccessRole;
 use model::errdefs::Error;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -81,19 +79,16 @@ struct Entry {
 
 /// The cache of answers.
 pub(crate) struct Lookups {
-    engine: Engine,
-    socket: PathBuf,
+    engine: ApiClient,
     entries: Mutex<BTreeMap<(AccessRole, Query), Entry>>,
     /// Notified when an answer has arrived.
     pub arrived: Notify,
 }
 
 impl Lookups {
-    /// `socket`: the Engine API's admin socket.
-    pub fn new(engine: Engine, socket: PathBuf) -> Arc<Self> {
+    pub fn new(engine: ApiClient) -> Arc<Self> {
         Arc::new(Self {
             engine,
-            socket,
             entries: Mutex::default(),
             arrived: Notify::new(),
         })
@@ -160,29 +155,27 @@ impl Lookups {
 
     async fn fetch(&self, role: AccessRole, query: &Query, state: &ClusterState) -> Result<Bytes, Error> {
         let engine = self.engine.with_role(role);
-        let admin = || admin_client(role, &self.socket);
         let json = match query {
             Query::Api(path) | Query::Slow(path) => return engine.ask(Method::GET, path, None).await,
             Query::Usage => serde_json::to_vec(&usage::measure(&engine, state).await),
-            Query::Versions(app) => serde_json::to_vec(&apps::versions(&AppsApi(engine), app).await?),
+            Query::Versions(app) => serde_json::to_vec(&apps::versions(&engine, app).await?),
             Query::Snapshots(_) => {
-                let client = admin()?;
-                let settings = Settings::read(&client).await.map_err(of_workflow)?;
-                let listing = snapshots::list(&client, &settings).await;
+                let settings = Settings::read(&engine).await.map_err(of_workflow)?;
+                let listing = snapshots::list(&engine, &settings).await;
                 serde_json::to_vec(&listing.map_err(of_workflow)?.snapshots)
             }
             Query::Folder(snapshot, volume, path) => serde_json::to_vec(
-                &snapshots::folder(&admin()?, (snapshot, volume), path)
+                &snapshots::folder(&engine, (snapshot, volume), path)
                     .await
                     .map_err(of_workflow)?,
             ),
             Query::BackupSheet => serde_json::to_vec(
-                &workflows::backup::sheet::read(&admin()?)
+                &workflows::backup::sheet::read(&engine)
                     .await
                     .map_err(of_workflow)?,
             ),
             Query::Removed => {
-                let all = apps::list(&AppsApi(engine)).await?.into_iter();
+                let all = apps::list(&engine).await?.into_iter();
                 let names: Vec<String> = all
                     .filter(|app| app.members.is_empty())
                     .map(|app| app.name)
@@ -204,7 +197,7 @@ mod tests {
     async fn an_answer_is_shared_until_it_is_old_or_the_page_changes_something() {
         let asked = Arc::new(AtomicUsize::new(0));
         let api = Router::new().fallback(move || std::future::ready(asked.fetch_add(1, Relaxed).to_string()));
-        let lookups = Lookups::new(Engine::new(api, AccessRole::View), PathBuf::new());
+        let lookups = Lookups::new(ApiClient::in_process(api, AccessRole::View, "a test"));
         let state = Arc::default();
         for (role, changes, pause, expected) in [
             (AccessRole::View, 0, 0, "0"),

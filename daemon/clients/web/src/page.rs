@@ -14,13 +14,12 @@ use crate::update::Updates;
 use crate::view::View;
 use axum::Router;
 use axum::http::{HeaderMap, HeaderValue};
-use httpd::Engine;
+use client::ApiClient;
 use maud::Markup;
 use model::errdefs::Error;
 use model::{AccessRole, Timestamp};
 use parking_lot::Mutex;
 use std::cell::Cell;
-use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -34,9 +33,7 @@ const LOOKUP_WAIT: Duration = Duration::from_millis(1500);
 /// The state that all routes share.
 pub(crate) struct Page {
     pub name: String,
-    pub engine: Engine,
-    /// The Engine API's admin socket.
-    pub socket: PathBuf,
+    pub engine: ApiClient,
     pub access: Access,
     pub observer: Observer,
     pub loader: apps::Loader,
@@ -53,17 +50,16 @@ impl Page {
     /// # Errors
     /// If the system cannot provide random numbers.
     pub fn start(settings: Settings, engine_api: Router) -> Result<Arc<Self>, String> {
-        let engine = Engine::new(engine_api, AccessRole::View);
+        let engine = ApiClient::in_process(engine_api, AccessRole::View, "the web page");
         let name = settings.cluster.clone();
         let page = Arc::new(Self {
             name: name.unwrap_or_else(|| settings.hostname.clone()),
-            socket: settings.socket.clone(),
             observer: Observer::new(&engine),
             loader: apps::Loader::confined(&settings.run_dir),
             shells: Shells::default(),
             updates: Updates::new(&settings.state_dir, &settings.socket),
             authority: settings.authority.clone(),
-            lookups: Lookups::new(engine.clone(), settings.socket.clone()),
+            lookups: Lookups::new(engine.clone()),
             history: Mutex::default(),
             access: Access::new(settings, &engine)?,
             engine,

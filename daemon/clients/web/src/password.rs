@@ -1,19 +1,11 @@
 //! The page's passwords: the initial password, and hash records of passwords that users set.
 
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
-use model::{AccessRole, Hidden, WEB_PASSWORD};
+use model::Hidden;
 use ring::digest::{SHA256, digest};
 use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use std::num::NonZeroU32;
-
-/// The label of a role's password.
-pub fn label(role: AccessRole) -> String {
-    match role {
-        AccessRole::Admin => WEB_PASSWORD.to_owned(),
-        role => format!("{WEB_PASSWORD}.{role}"),
-    }
-}
 
 /// Minimum length, in characters.
 pub const MIN_LENGTH: usize = 10;

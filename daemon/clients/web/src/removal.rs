@@ -1,8 +1,7 @@
 //! The removal of a lost board, which takes several requests.
 
-use crate::object::change;
 use axum::http::Method;
-use httpd::Engine;
+use client::ApiClient;
 use model::errdefs::Error;
 use model::{Node, NodeRole, NodeSpec, NodeState};
 use std::time::Duration;
@@ -17,7 +16,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 ///
 /// # Errors
 /// The API's error, for example if the board has the only up-to-date copy of a volume.
-pub(crate) async fn board(engine: &Engine, path: &str) -> Result<String, Error> {
+pub(crate) async fn board(engine: &ApiClient, path: &str) -> Result<String, Error> {
     let node: Node = engine.get(path).await?;
     let name = &node.description.hostname;
     if node.status.state != NodeState::Down {
@@ -30,7 +29,7 @@ pub(crate) async fn board(engine: &Engine, path: &str) -> Result<String, Error> 
             spec.role = NodeRole::Worker;
             Ok(())
         };
-        change(engine, path, demote).await?;
+        engine.try_change(path, demote).await?;
     }
     let until = Instant::now() + DEMOTION_TIMEOUT;
     while is_manager(&engine.get(path).await?) && Instant::now() < until {
@@ -56,7 +55,7 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     /// A cluster with one node. Once demoted, it is out of the quorum at the second look, and a worker at the third.
-    fn cluster(state: &str) -> (Engine, Arc<Mutex<Vec<Value>>>) {
+    fn cluster(state: &str) -> (ApiClient, Arc<Mutex<Vec<Value>>>) {
         let node = json!({ "ID": "n1", "Version": { "Index": 3 }, "Spec": { "Role": "manager" },
             "Description": { "Hostname": "attic" }, "Status": { "State": state } });
         let asked = Arc::new(Mutex::new(Vec::new()));
@@ -87,7 +86,7 @@ mod tests {
         let router = Router::new()
             .route("/nodes/n1", get(look).delete(remove))
             .route("/nodes/n1/update", post(update));
-        (Engine::new(router, AccessRole::Admin), asked)
+        (ApiClient::in_process(router, AccessRole::Admin, "a test"), asked)
     }
 
     #[tokio::test(start_paused = true)]

@@ -29,7 +29,7 @@ use httpd::body::announced;
 use httpd::{Admission, refusal_status};
 use maud::Markup;
 use model::errdefs::Error;
-use model::https::{AUTHORITY_PATH, HTTPS_ROUTE, HttpsStatus};
+use model::https::{AUTHORITY_PATH, HttpsStatus};
 use model::{AccessRole, Hidden};
 use serde::Deserialize;
 use std::net::SocketAddr;
@@ -124,7 +124,7 @@ async fn routes_authority(State(page): State<Arc<Page>>) -> Result<Response, Ref
     // The API's error may name boards, which only users who have signed in may see.
     let unknown =
         |_| Error::Unavailable("This board cannot reach the cluster's leader. Try another board.".to_owned());
-    let status: HttpsStatus = page.engine.get(HTTPS_ROUTE).await.map_err(unknown)?;
+    let status: HttpsStatus = page.engine.call(model::api::https()).await.map_err(unknown)?;
     let missing =
         || Error::NotFound("The cluster has no local authority until a service has a route.".to_owned());
     let certificate = status.authority.ok_or_else(missing)?.certificate;
@@ -290,7 +290,7 @@ async fn log(
     let details = u8::from(follows && kind == "services");
     let path = actions::path(&kind, &id)?;
     let path = format!("{path}/logs?stdout=1&stderr=1&timestamps=1&details={details}&{lines}");
-    let answer = page.engine.with_role(role).open(Method::GET, &path, None).await?;
+    let answer = page.engine.with_role(role).stream(&path).await?;
     let kind = answer.headers().get(header::CONTENT_TYPE);
     let mut frames = (kind != Some(&HeaderValue::from_static(RAW))).then(Frames::default);
     let pieces = answer.into_body().into_data_stream().map(move |piece| {

@@ -277,7 +277,7 @@ const ROUTES: &[[&str; 4]] = &[
 fn page_with_roles(state: &std::path::Path) -> Router {
     let record = |role: AccessRole| {
         let record = crate::password::record(&Hidden::new(format!("{role}-password")));
-        (crate::password::label(role), record.unwrap())
+        (model::settings::password(role).label.to_owned(), record.unwrap())
     };
     let labels = model::Labels::from([AccessRole::View, AccessRole::Deploy].map(record));
     let engine_api = Router::new().fallback(move |request: Request| {

@@ -6,9 +6,9 @@
 use axum::http::Method;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use bytes::Bytes;
+use client::ApiClient;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
-use httpd::Engine;
 use model::errdefs::Error;
 use parking_lot::Mutex;
 use serde::Deserialize;
@@ -62,7 +62,7 @@ pub(crate) struct Shell {
     pub name: String,
     output: Output,
     shells: Shells,
-    engine: Engine,
+    engine: ApiClient,
     /// The path prefix for requests to its board.
     board: String,
     container: String,
@@ -76,7 +76,13 @@ impl Shells {
     ///
     /// # Errors
     /// The error of the API or of the container runtime.
-    pub async fn open(&self, engine: Engine, board: String, path: &str, size: Size) -> Result<Shell, Error> {
+    pub async fn open(
+        &self,
+        engine: ApiClient,
+        board: String,
+        path: &str,
+        size: Size,
+    ) -> Result<Shell, Error> {
         if self.0.lock().len() >= MAX_SHELLS {
             return Err(Error::Unavailable(format!(
                 "{MAX_SHELLS} shells are already open on this board: close one first."
@@ -95,7 +101,9 @@ impl Shells {
         );
         let begin = async {
             let input = ReceiverStream::new(input).map(Ok).boxed();
-            let output = engine.start_exec(&path, &start, input).await?;
+            let output = engine
+                .start_exec(&path, &start, httpd::hijack::input(input))
+                .await?;
             let mut output = StreamReader::new(output.map_err(std::io::Error::other).boxed());
             let mut line = String::new();
             let read = (&mut output).take(MAX_LINE).read_line(&mut line).await;
@@ -209,7 +217,7 @@ mod tests {
         let engine_api = Router::new()
             .route("/b/containers/a/exec", post(async || Json(json!({ "Id": "x" }))))
             .route("/b/exec/x/start", top);
-        let engine = Engine::new(engine_api, AccessRole::Admin);
+        let engine = ApiClient::in_process(engine_api, AccessRole::Admin, "a test");
         let size = Size {
             rows: 24,
             columns: 80,

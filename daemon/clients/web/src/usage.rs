@@ -1,8 +1,8 @@
 //! The memory and processor time that services and containers use. Measured only while a browser shows it.
 
 use crate::cluster::ClusterState;
+use client::ApiClient;
 use futures::StreamExt as _;
-use httpd::Engine;
 use model::TaskState;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) type Usages = BTreeMap<String, (u64, u64)>;
 
 /// Measures all running containers. Those whose board does not answer are left out.
-pub(crate) async fn measure(engine: &Engine, state: &ClusterState) -> Usages {
+pub(crate) async fn measure(engine: &ApiClient, state: &ClusterState) -> Usages {
     let mut paths: Vec<(String, String)> = Vec::new();
     for task in state
         .tasks
@@ -52,7 +52,7 @@ pub(crate) async fn measure(engine: &Engine, state: &ClusterState) -> Usages {
     usages
 }
 
-async fn sample(engine: Engine, owner: String, container: String) -> Option<(String, (u64, u64))> {
+async fn sample(engine: ApiClient, owner: String, container: String) -> Option<(String, (u64, u64))> {
     let path = format!("{container}/stats?stream=false");
     let stats = tokio::time::timeout(TIMEOUT, engine.get::<Value>(&path)).await;
     Some((owner, of_stats(&stats.ok()?.ok()?)))

@@ -30,6 +30,11 @@ impl View<'_> {
         self.role >= AccessRole::Deploy
     }
 
+    /// The reply to a `GET` of the API, or else the note to show in its place.
+    pub fn call<T: DeserializeOwned>(&self, call: model::api::Call<T>) -> Result<T, Markup> {
+        self.get(Query::Api(call.uri))
+    }
+
     /// The answer to a query, or else the note to show in its place.
     pub fn get<T: DeserializeOwned>(&self, query: Query) -> Result<T, Markup> {
         let answer = self.bytes(query)?;

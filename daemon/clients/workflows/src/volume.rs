@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, bail};
 use client::{ApiClient, is_missing};
+use model::api;
 use model::{NodeId, REPLICATED, ReplicatedVolume, Volume, VolumeCopyStatus, VolumeReport};
 use serde::Deserialize;
 
@@ -20,7 +21,9 @@ pub struct Known {
 /// # Errors
 /// The API's error.
 pub async fn replicated(api_client: &ApiClient) -> anyhow::Result<Vec<Known>> {
-    api_client.get("/bramble/volumes").await
+    Ok(model::json::from_value(
+        &api_client.call(api::replicated_volumes()).await?,
+    )?)
 }
 
 /// The volume, if it exists.
@@ -32,10 +35,10 @@ pub async fn find(api_client: &ApiClient, name: &str) -> anyhow::Result<Option<V
 }
 
 /// None only if the API reports that the object does not exist.
-fn unless_missing<T>(asked: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
+fn unless_missing<T>(asked: Result<T, model::errdefs::Error>) -> anyhow::Result<Option<T>> {
     match asked {
         Err(error) if is_missing(&error) => Ok(None),
-        asked => asked.map(Some),
+        asked => Ok(Some(asked?)),
     }
 }
 
@@ -114,13 +117,14 @@ mod tests {
 
     #[test]
     fn what_can_not_be_asked_for_is_not_taken_for_missing() {
-        let refused = |status| {
-            unless_missing::<()>(Err(
-                model::errdefs::Error::from_status(status, String::new()).into()
-            ))
-        };
+        let refused =
+            |status| unless_missing::<()>(Err(model::errdefs::Error::from_status(status, String::new())));
         assert!(matches!(refused(404), Ok(None)));
-        assert!(refused(503).is_err() && unless_missing::<()>(Err(anyhow::anyhow!("no answer"))).is_err());
+        assert!(
+            refused(503).is_err()
+                && unless_missing::<()>(Err(model::errdefs::Error::Unavailable("no answer".to_owned())))
+                    .is_err()
+        );
         assert!(matches!(unless_missing(Ok(7)), Ok(Some(7))));
     }
 }

@@ -1,10 +1,10 @@
 //! Client certificates for the Engine API: issuing, listing and revoking.
 
+use model::ClientCredentials;
 use model::errdefs::Error;
-use model::{AccessKeys, AccessRole, Cluster, ClusterId, Grant, Hidden, Timestamp};
+use model::{AccessKeys, AccessRole, Cluster, ClusterId, Grant, Timestamp};
 use pki::Ca;
 use pki::access;
-use serde::Serialize;
 use state::{Transaction, View};
 use std::time::Duration;
 
@@ -34,20 +34,6 @@ fn keys(view: &View) -> Result<(Cluster, AccessKeys), Error> {
 
 fn ca(cluster: &Cluster, access: &AccessKeys) -> Result<Ca, pki::Error> {
     Ca::from_pem(cluster.id.as_str(), &access.certificate, &access.key)
-}
-
-/// The credentials of a new client.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub struct ClientCredentials {
-    /// The cluster's record of the certificate.
-    pub grant: Grant,
-    /// The root of the boards' certificates, PEM.
-    pub root: String,
-    /// The client's certificate, PEM.
-    pub certificate: String,
-    /// The client's key, PEM. The cluster does not keep it.
-    pub key: Hidden<String>,
 }
 
 /// Issues a certificate.

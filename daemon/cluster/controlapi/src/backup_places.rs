@@ -1,17 +1,11 @@
 //! The places of backups. A place's key and its settings change in one transaction, so no failure leaves the cluster without them.
 
 use crate::secrets_configs;
-use model::backup_secret::{DAMAGED, FOREIGN, ID, REPOSITORY, label};
 use model::errdefs::Error;
+use model::settings::Labelled as _;
+use model::settings::backup::{DAMAGED, FOREIGN, ID, REPOSITORY};
 use model::{BackupPlace, Secret, SecretSpec, Timestamp};
 use state::{Format, Transaction, View};
-
-/// The secret of a place, if the place is set up.
-pub fn secret(view: &View, place: BackupPlace) -> Option<&Secret> {
-    view.secrets()
-        .find(|secret| secret.spec.name == place.secret())
-        .map(AsRef::as_ref)
-}
 
 /// Sets the place whose secret has the spec's name, and keeps its schedule. `id`: for the secret, if the place is new.
 ///
@@ -20,39 +14,43 @@ pub fn secret(view: &View, place: BackupPlace) -> Option<&Secret> {
 pub fn set(view: &View, id: &str, spec: SecretSpec, now: Timestamp) -> Result<Transaction, Error> {
     let wanted = spec.labels.clone().unwrap_or_default();
     let place =
-        BackupPlace::of_secret(&spec.name).filter(|_| wanted.contains_key(REPOSITORY) && spec.data.is_some());
+        BackupPlace::of_secret(&spec.name).filter(|_| REPOSITORY.is_set(&wanted) && spec.data.is_some());
     let place = place
         .ok_or_else(|| Error::invalid("a place of backups needs its secret's name, a location and a key"))?;
-    let has_repository =
-        |secret: &&Secret| label(secret, ID).is_some_and(|id| Some(id) == wanted.get(ID).map(String::as_str));
+    let has_repository = |secret: &&Secret| ID.is_set(&wanted) && ID.get(&secret.spec) == ID.get(&wanted);
     let mut transaction = Transaction::new();
     match place {
         // The second place becomes the first, as after the loss of the first.
         BackupPlace::First => {
-            if let Some(second) = secret(view, BackupPlace::Second).filter(has_repository) {
+            if let Some(second) = view.backup_place(BackupPlace::Second).filter(has_repository) {
                 transaction.remove(second.clone());
             }
         }
         BackupPlace::Second => check_second(view, &has_repository)?,
     }
-    let Some(old) = secret(view, place) else {
+    let Some(old) = view.backup_place(place) else {
         transaction
             .changes
             .extend(secrets_configs::create::<Secret>(view, id, spec, now)?.changes);
         return Ok(transaction);
     };
     let mut new = old.clone();
-    let labels = new.spec.labels.get_or_insert_default();
-    labels.retain(|name, _| name != FOREIGN && name != ID && (name != DAMAGED || has_repository(&old)));
-    labels.extend(wanted.clone());
+    FOREIGN.set(&mut new.spec, None);
+    ID.set(&mut new.spec, None);
+    DAMAGED.set(
+        &mut new.spec,
+        DAMAGED.get(&old.spec).filter(|_| has_repository(&old)),
+    );
+    new.spec.labels_mut().extend(wanted.clone());
     (new.spec.data, new.meta.updated_at) = (spec.data, now);
     transaction.update(new);
     Ok(transaction)
 }
 
 fn check_second(view: &View, has_repository: &dyn Fn(&&Secret) -> bool) -> Result<(), Error> {
-    let first =
-        secret(view, BackupPlace::First).ok_or_else(|| Error::precondition(BackupPlace::First.missing()))?;
+    let first = view
+        .backup_place(BackupPlace::First)
+        .ok_or_else(|| Error::precondition(BackupPlace::First.missing()))?;
     if has_repository(&first) {
         return Err(Error::invalid(
             "this repository is the first place already: choose another disk or server",
@@ -70,20 +68,13 @@ fn check_second(view: &View, has_repository: &dyn Fn(&&Secret) -> bool) -> Resul
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::backup_secret::{SCHEDULE, data, key_and_access};
+    use model::settings::backup::{SCHEDULE, key_and_access, secret};
 
     fn with(view: &View, place: BackupPlace, labels: &[(&str, &str)], key: &str) -> Result<View, Error> {
-        let spec = SecretSpec {
-            name: place.secret().to_owned(),
-            labels: Some(
-                labels
-                    .iter()
-                    .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
-                    .collect(),
-            ),
-            data: Some(data(key, &serde_json::Value::Null)),
-            ..SecretSpec::default()
-        };
+        let labels = labels
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+        let spec = secret(place, labels.collect(), key, &serde_json::Value::Null);
         let transaction = set(view, place.secret(), spec, Timestamp::UNIX_EPOCH)?;
         Ok(view.apply(view.index() + 1, &transaction)?)
     }
@@ -91,23 +82,23 @@ mod tests {
     #[test]
     fn another_place_keeps_the_schedule_and_the_second_can_become_the_first() {
         let usb = [
-            (REPOSITORY, "a:/usb"),
-            (ID, "1"),
-            (SCHEDULE, "0 3 * * *"),
-            (DAMAGED, "a pack"),
+            (REPOSITORY.label, "a:/usb"),
+            (ID.label, "1"),
+            (SCHEDULE.label, "0 3 * * *"),
+            (DAMAGED.label, "a pack"),
         ];
-        let nas = [(REPOSITORY, "sftp:nas:/"), (ID, "2")];
+        let nas = [(REPOSITORY.label, "sftp:nas:/"), (ID.label, "2")];
         with(&View::default(), BackupPlace::Second, &nas, "two").unwrap_err();
         let view = with(&View::default(), BackupPlace::First, &usb, "one").unwrap();
         with(&view, BackupPlace::Second, &usb, "one").unwrap_err();
         let view = with(&view, BackupPlace::Second, &nas, "two").unwrap();
         let view = with(&view, BackupPlace::First, &nas, "two").unwrap();
-        let first = secret(&view, BackupPlace::First).unwrap();
+        let first = view.backup_place(BackupPlace::First).unwrap();
         assert_eq!(
-            [ID, SCHEDULE, DAMAGED].map(|name| label(first, name)),
-            [Some("2"), Some("0 3 * * *"), None]
+            [ID, SCHEDULE, DAMAGED].map(|setting| setting.get(&first.spec)),
+            [Some("2".to_owned()), Some("0 3 * * *".to_owned()), None]
         );
-        assert_eq!(key_and_access(first).unwrap().0, "two");
-        assert_eq!(secret(&view, BackupPlace::Second), None);
+        assert_eq!(key_and_access(&first.spec).unwrap().0, "two");
+        assert_eq!(view.backup_place(BackupPlace::Second), None);
     }
 }

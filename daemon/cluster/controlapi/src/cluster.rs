@@ -4,7 +4,7 @@ use super::authority;
 use super::settings::merged;
 pub use super::settings::validate;
 use model::errdefs::Error;
-use model::{ClusterSpec, Hidden, Timestamp, Version};
+use model::{ClusterSpec, FloatingSetting, Hidden, Timestamp, Version};
 use pki::lock::UnlockKey;
 use pki::{Digest, Token};
 use state::{Transaction, View};
@@ -65,6 +65,21 @@ pub fn update(
     let mut transaction = Transaction::new();
     transaction.update(cluster);
     Ok(transaction)
+}
+
+/// The cluster with another floating address, or none.
+///
+/// # Errors
+/// If there is no cluster.
+pub fn set_floating_address(
+    view: &View,
+    address: Option<FloatingSetting>,
+    now: Timestamp,
+) -> Result<Transaction, Error> {
+    let old = view.cluster().ok_or_else(|| Error::not_found("the cluster"))?;
+    let mut spec = old.spec.clone();
+    model::settings::FLOATING_ADDRESS.set(&mut spec, address);
+    update(view, old.meta.version, spec, Rotate::default(), now)
 }
 
 /// The key that managers are locked with: there is one while autolock is on.

@@ -1,10 +1,10 @@
-//! The cluster as users may see it. All redaction of stored secrets is in this file.
+//! The cluster as users may see it. This file removes what no role may read; `model::settings::redact` removes what only administrators may.
 //!
 //! The Engine API reads the store only through [`PublicView`], which never hands out the tables. Methods whose names begin with `reveal_`
 //! return secrets, and are for administrators' routes. No other method does.
 
 use crate::deployments::{self, Deployment, Refusal};
-use crate::{ClusterView, access, certificates, conditions, image_names, key_rotation, registry_logins};
+use crate::{ClusterView, access, certificates, conditions, image_names, key_rotation};
 use model::errdefs::Error;
 use model::https::HttpsStatus;
 use model::{
@@ -208,12 +208,12 @@ impl PublicView {
 
     /// The cluster's login to a registry, as a value of `X-Registry-Auth`.
     pub fn reveal_registry_login(&self, registry: &str) -> Option<model::Hidden<String>> {
-        registry_logins::stored(&self.0.view, registry)
+        self.0.view.registry_login(registry)
     }
 
     /// The secret that holds the backup repository's key, with its data.
     pub fn reveal_backup_secret(&self, place: model::BackupPlace) -> Option<Secret> {
-        crate::backup_places::secret(&self.0.view, place).cloned()
+        self.0.view.backup_place(place).cloned()
     }
 }
 

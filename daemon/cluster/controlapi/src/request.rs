@@ -11,8 +11,8 @@ use crate::key_rotation::Keys;
 use crate::secrets_configs::Edit;
 use crate::services::{ServiceRequest, SpecSource};
 use crate::{
-    access, apps, cluster, image_names, key_rotation, local_volumes, networks, nodes, operations, releases,
-    services, standalone, volumes,
+    access, apps, cluster, image_names, key_rotation, local_volumes, networks, nodes, operations,
+    registry_logins, releases, services, standalone, volumes,
 };
 use model::errdefs::Error;
 use model::{
@@ -29,6 +29,8 @@ use state::{Change, Key, Transaction, View};
 pub enum Request {
     /// Updates the cluster's settings, and rotates tokens.
     UpdateCluster(Version, Box<ClusterSpec>, Rotate),
+    /// Sets or removes the floating address.
+    SetFloatingAddress(Option<model::FloatingSetting>),
     /// Replaces keys of the cluster.
     RotateKeys(Keys),
     /// Revokes the client certificate whose id has this prefix.
@@ -62,6 +64,8 @@ pub enum Request {
     Secret(String, Edit<SecretSpec>),
     /// Sets a place of backups; the id is for its secret, if the place is new.
     SetBackupPlace(String, Box<SecretSpec>),
+    /// Sets the login to a registry; the id is for its secret, if the login is new.
+    SetRegistryLogin(String, Box<SecretSpec>),
     /// Creates, updates or removes the config with this id.
     Config(String, Edit<ConfigSpec>),
     /// Changes a standalone container.
@@ -147,6 +151,7 @@ impl Request {
     ) -> Result<Transaction, Error> {
         let transaction = match self {
             Self::UpdateCluster(version, spec, rotate) => cluster::update(view, version, *spec, rotate, now),
+            Self::SetFloatingAddress(address) => cluster::set_floating_address(view, address, now),
             Self::RotateKeys(keys) => key_rotation::rotate(view, keys, now),
             Self::RevokeAccess(id) => access::revoke(view, &id, now),
             Self::UpdateNode(id, version, spec) => nodes::update(view, &id, version, spec, now),
@@ -169,6 +174,8 @@ impl Request {
             Self::DismissAppFailure(id) => apps::dismiss(view, &id, now),
             Self::CreateNetwork(id, spec) => networks::create(view, &id, *spec, now),
             Self::RemoveNetwork(id) => networks::remove(view, &id),
+            Self::Secret(id, Edit::Remove) => registry_logins::remove_secret(view, &id),
+            Self::SetRegistryLogin(id, spec) => registry_logins::set(view, &id, *spec, now),
             Self::Secret(id, edit) => edit.decide::<Secret>(view, &id, now),
             Self::SetBackupPlace(id, spec) => crate::backup_places::set(view, &id, *spec, now),
             Self::Config(id, edit) => edit.decide::<Config>(view, &id, now),
@@ -213,6 +220,7 @@ impl Request {
             | Self::CreateNetwork(..)
             | Self::Secret(_, Edit::Create(_))
             | Self::SetBackupPlace(..)
+            | Self::SetRegistryLogin(..)
             | Self::Config(_, Edit::Create(_))
             | Self::CreateVolume(..)
             | Self::Https(_)
@@ -223,6 +231,7 @@ impl Request {
             | Self::UseCopy(..)
             | Self::StartEmpty(_) => CommitMode::Claimed,
             Self::UpdateCluster(..)
+            | Self::SetFloatingAddress(_)
             | Self::RevokeAccess(_)
             | Self::RemoveNode { .. }
             | Self::RemoveService(_)

@@ -96,7 +96,8 @@ pub fn create(
         standalone::stay(view, &mut spec, node);
     } else {
         networks::for_services(view, &spec)?;
-        registry_auth = registry_auth.or_else(|| registry_logins::stored(view, spec.registry()));
+        registry_auth =
+            registry_auth.or_else(|| registry_logins::copy(view, view.registry_login(spec.registry())));
     }
     let service = Service {
         id: id.unwrap_or_else(|| ServiceId::generate(rng)),
@@ -158,13 +159,17 @@ pub fn update(
     keeps_identity(&old.spec, &spec)?;
     // With a rollback, the docker command sends the login for the image that is being replaced.
     let is_for_old = wanted == SpecSource::Previous && spec.registry() != old.spec.registry();
-    let stored = registry_logins::stored(view, spec.registry()).filter(|_| !is_for_old);
+    let stored = view.registry_login(spec.registry()).filter(|_| !is_for_old);
     let mut service = with_spec(view, old, spec, status, now);
     let login = match is_for_old {
         true => &mut service.previous_registry_auth,
         false => &mut service.registry_auth,
     };
-    *login = registry_auth.or(stored).or(login.take());
+    // The cluster's login replaces one that came with an earlier request.
+    *login = registry_auth.or(match stored {
+        Some(_) => registry_logins::copy(view, stored),
+        None => login.take(),
+    });
     // A large service can be changed, and not rolled back, rather than neither.
     if !size_limits::holds(&service) {
         service.previous_spec = None;

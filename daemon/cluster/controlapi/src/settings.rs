@@ -1,11 +1,8 @@
 //! The cluster's settings: merging a user's changes into the current ones, and validating the result.
 
 use model::errdefs::Error;
-use model::{
-    AppUpdateMode, CaSettings, ClusterSpec, DispatcherSettings, EncryptionSettings, FLOATING_ADDRESS,
-    FloatingSetting, Orchestration, RELEASES_MODE, RELEASES_URL, RELEASES_WINDOW, RaftSettings,
-    TRUSTED_WORKERS, TrustedWorkers, VOLUME_AFFINITY, VOLUME_DRIVER, VolumeDriver,
-};
+use model::settings::{self, RELEASES_WINDOW};
+use model::{CaSettings, ClusterSpec, DispatcherSettings, EncryptionSettings, Orchestration, RaftSettings};
 use std::time::Duration;
 
 const MINUTE: i64 = 60_000_000_000;
@@ -92,56 +89,18 @@ pub fn validate(spec: &ClusterSpec) -> Result<(), Error> {
             "maximum certificate expiry time is 175200h0m0s, the validity of the root certificate",
         ));
     }
-    check_label(
-        spec,
-        TRUSTED_WORKERS,
-        TrustedWorkers::parse,
-        TrustedWorkers::ALLOWED,
-    )?;
-    check_label(spec, VOLUME_DRIVER, VolumeDriver::parse, VolumeDriver::ALLOWED)?;
-    check_label(
-        spec,
-        FLOATING_ADDRESS,
-        FloatingSetting::parse,
-        FloatingSetting::ALLOWED,
-    )?;
-    check_label(
-        spec,
-        VOLUME_AFFINITY,
-        |text| text.parse::<bool>().ok(),
-        "true or false",
-    )?;
-    check_label(spec, RELEASES_MODE, AppUpdateMode::parse, AppUpdateMode::ALLOWED)?;
-    check_label(
-        spec,
-        RELEASES_WINDOW,
-        |text| spec::UpdateWindow::parse(text).ok(),
-        "a window such as 03:00-05:00 Europe/Berlin",
-    )?;
-    // Every role may read the cluster's labels.
-    let is_public =
-        |url: &str| (url.starts_with("http") && model::url_without_secrets(url) == url).then_some(());
-    check_label(
-        spec,
-        RELEASES_URL,
-        is_public,
-        "an http or https URL without a login or a query",
-    )?;
-    check_heartbeat(spec.dispatcher.heartbeat_period.unwrap_or_default())
-}
-
-fn check_label<T>(
-    spec: &ClusterSpec,
-    label: &str,
-    parse: fn(&str) -> Option<T>,
-    allowed: &str,
-) -> Result<(), Error> {
-    match spec.labels.as_ref().and_then(|labels| labels.get(label)) {
-        Some(text) if parse(text).is_none() => {
-            Err(Error::invalid(format!("label {label}={text}: must be {allowed}")))
-        }
-        _ => Ok(()),
+    settings::check(spec)?;
+    // The parser of windows is above `model`.
+    if let Some(window) = RELEASES_WINDOW
+        .get(spec)
+        .filter(|window| spec::UpdateWindow::parse(window).is_err())
+    {
+        let label = RELEASES_WINDOW.label;
+        return Err(Error::invalid(format!(
+            "label {label}={window}: must be a window such as 03:00-05:00 Europe/Berlin"
+        )));
     }
+    check_heartbeat(spec.dispatcher.heartbeat_period.unwrap_or_default())
 }
 
 fn check_heartbeat(period: i64) -> Result<(), Error> {
@@ -192,7 +151,9 @@ mod tests {
                 "--external-ca",
             ),
             (
-                spec(|spec| spec.labels = Some([(VOLUME_DRIVER.to_owned(), "ceph".to_owned())].into())),
+                spec(|spec| {
+                    spec.labels = Some([("bramble.volume_driver".to_owned(), "ceph".to_owned())].into())
+                }),
                 "must be local or replicated",
             ),
         ] {

@@ -195,7 +195,7 @@ impl Manager {
         name: &str,
         role: AccessRole,
         days: u64,
-    ) -> Result<access::ClientCredentials, Error> {
+    ) -> Result<model::ClientCredentials, Error> {
         let now = self.now();
         self.change(|view| access::grant(view, name, role, days, now))
             .await

@@ -55,9 +55,9 @@ impl Config {
     /// The settings of a cluster that this board founds: those that were asked for, and the card's.
     pub fn cluster_spec(&self, mut spec: model::ClusterSpec) -> model::ClusterSpec {
         for (label, setting) in [
-            (model::TRUSTED_WORKERS, &self.trusted_workers),
-            (model::VOLUME_DRIVER, &self.volume_driver),
-            (model::FLOATING_ADDRESS, &self.floating_address),
+            (model::settings::TRUSTED_WORKERS.label, &self.trusted_workers),
+            (model::settings::VOLUME_DRIVER.label, &self.volume_driver),
+            (model::settings::FLOATING_ADDRESS.label, &self.floating_address),
         ] {
             if let Some(value) = setting {
                 let labels = spec.labels.get_or_insert_default();

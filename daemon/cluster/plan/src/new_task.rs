@@ -55,7 +55,7 @@ pub(crate) fn sample(draft: &Draft<'_>, service: &Service) -> Task {
             service_name: service.spec.name.clone(),
             service_labels: service.spec.labels.clone(),
             ports: service.endpoint.ports.clone().unwrap_or_default(),
-            registry_auth: service.registry_auth.is_some(),
+            registry_auth: draft.has_login(service),
             ..TaskOrigin::default()
         },
         ..Task::default()
@@ -131,7 +131,7 @@ pub(crate) fn create(
                 .map(|old| Box::new(handover::from(draft, service, &old))),
             network_of: None,
             ran_from: None,
-            registry_auth: service.registry_auth.is_some(),
+            registry_auth: draft.has_login(service),
             standalone: service.standalone.clone(),
         },
         ..Task::default()

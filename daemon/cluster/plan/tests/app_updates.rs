@@ -33,7 +33,10 @@ impl Site {
         let mut simulated = SimulatedCluster::new(3, 1);
         let mut cluster = (**simulated.view.cluster().unwrap()).clone();
         let labels = cluster.spec.labels.get_or_insert_default();
-        labels.insert(TRUSTED_WORKERS.to_owned(), TrustedWorkers::All.to_string());
+        labels.insert(
+            model::settings::TRUSTED_WORKERS.label.to_owned(),
+            TrustedWorkers::All.to_string(),
+        );
         simulated.commit(Transaction::new().update(cluster));
         if words.contains(&"mount=replicated") {
             volumes::create(&mut simulated, "replicated", &[]);
@@ -67,7 +70,9 @@ impl Site {
 
     fn with_backups(mut self) -> Self {
         let mut secret = Secret::default();
-        backup_secret::NAME.clone_into(&mut secret.spec.name);
+        model::BackupPlace::First
+            .secret()
+            .clone_into(&mut secret.spec.name);
         self.simulated.commit(Transaction::new().create(secret));
         self
     }

@@ -3,7 +3,7 @@
 use crate::simulated::{SimulatedCluster, node_id, spec};
 use bramble_plan::{StepReport, check_operation};
 use jiff::SignedDuration;
-use model::backup_secret::{DAMAGED, FAILED, FOREIGN, ID, KEEP, SCHEDULE, UNFINISHED};
+use model::settings::backup::{DAMAGED, FAILED, FOREIGN, ID, KEEP, SCHEDULE, UNFINISHED};
 use model::*;
 use state::Transaction;
 
@@ -16,7 +16,7 @@ fn cluster(labels: &[(&str, &str)]) -> SimulatedCluster {
         meta: Meta::new(simulated.now),
         ..Secret::default()
     };
-    secret.spec.name = backup_secret::NAME.to_owned();
+    secret.spec.name = model::BackupPlace::First.secret().to_owned();
     secret.spec.labels = Some(
         labels
             .iter()
@@ -48,7 +48,10 @@ fn cluster(labels: &[(&str, &str)]) -> SimulatedCluster {
 fn trust(simulated: &mut SimulatedCluster, workers: TrustedWorkers) {
     let mut cluster = (**simulated.view.cluster().unwrap()).clone();
     let labels = cluster.spec.labels.get_or_insert_default();
-    labels.insert(TRUSTED_WORKERS.to_owned(), workers.to_string());
+    labels.insert(
+        model::settings::TRUSTED_WORKERS.label.to_owned(),
+        workers.to_string(),
+    );
     simulated.commit(Transaction::new().update(cluster));
 }
 
@@ -143,7 +146,7 @@ fn volume(simulated: &SimulatedCluster) -> LocalVolume {
 
 /// The cluster at the time of its first scheduled backup.
 fn at_night() -> SimulatedCluster {
-    let mut simulated = cluster(&[(SCHEDULE, "CRON_TZ=UTC 0 9 * * *"), (KEEP, "7")]);
+    let mut simulated = cluster(&[(SCHEDULE.label, "CRON_TZ=UTC 0 9 * * *"), (KEEP.label, "7")]);
     assert_eq!(open(&simulated), None);
     simulated.pass(SignedDuration::from_mins(61));
     simulated
@@ -152,7 +155,7 @@ fn at_night() -> SimulatedCluster {
 #[test]
 fn a_scheduled_backup_checks_saves_and_prunes_and_records_the_primary_copys_snapshot() {
     let mut simulated = at_night();
-    assert!(label(&simulated, UNFINISHED).is_some());
+    assert!(label(&simulated, UNFINISHED.label).is_some());
     let steps = perform(&mut simulated, |step| match step.action {
         Action::Backup(BackupStep::Check { .. }) => Ok(BackupOutput {
             failures: vec!["a pack is damaged".to_owned()],
@@ -167,10 +170,10 @@ fn a_scheduled_backup_checks_saves_and_prunes_and_records_the_primary_copys_snap
         format!("{:064}", 2)
     );
     assert_eq!(
-        [UNFINISHED, FAILED].map(|name| label(&simulated, name)),
+        [UNFINISHED.label, FAILED.label].map(|name| label(&simulated, name)),
         [None, None]
     );
-    assert_eq!(label(&simulated, DAMAGED).unwrap(), "a pack is damaged");
+    assert_eq!(label(&simulated, DAMAGED.label).unwrap(), "a pack is damaged");
     simulated.pass(SignedDuration::from_hours(23));
     let backups = simulated
         .view
@@ -192,7 +195,7 @@ fn a_failed_scheduled_backup_is_retried_twice_with_backoff() {
     for minutes in [60, 180] {
         assert!(perform(&mut simulated, fails).contains(&"saving the cluster on the leader".to_owned()));
         assert!(
-            label(&simulated, FAILED)
+            label(&simulated, FAILED.label)
                 .unwrap()
                 .contains("board-2 were not saved: the disk is full")
         );
@@ -205,14 +208,14 @@ fn a_failed_scheduled_backup_is_retried_twice_with_backoff() {
     assert_eq!((open(&simulated), volume(&simulated).last_backup), (None, None));
     start(&mut simulated, OperationSpec::Backup(Backup::default())).unwrap();
     perform(&mut simulated, saves);
-    assert_eq!(label(&simulated, FAILED), None);
+    assert_eq!(label(&simulated, FAILED.label), None);
 }
 
 #[test]
 fn a_scheduled_backup_that_hangs_is_given_up() {
     let mut simulated = at_night();
     simulated.pass(SignedDuration::from_hours(23));
-    assert!(label(&simulated, FAILED).unwrap().contains("23 hours"));
+    assert!(label(&simulated, FAILED.label).unwrap().contains("23 hours"));
 }
 
 #[test]
@@ -312,17 +315,11 @@ fn untrusted_workers_get_no_step_and_are_named_with_their_volumes() {
 }
 
 fn set_place(simulated: &mut SimulatedCluster, place: BackupPlace, labels: &[(&str, &str)]) {
-    let labels = labels.iter().chain(&[(backup_secret::REPOSITORY, "sftp:nas:/")]);
-    let spec = SecretSpec {
-        name: place.secret().to_owned(),
-        labels: Some(
-            labels
-                .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
-                .collect(),
-        ),
-        data: Some(backup_secret::data("key", &serde_json::Value::Null)),
-        ..SecretSpec::default()
-    };
+    let labels = labels
+        .iter()
+        .chain(&[(settings::backup::REPOSITORY.label, "sftp:nas:/")]);
+    let labels = labels.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    let spec = settings::backup::secret(place, labels.collect(), "key", &serde_json::Value::Null);
     let changes = controlapi::backup_places::set(&simulated.view, "t", spec, simulated.now).unwrap();
     simulated.commit(&changes);
     simulated.settle();
@@ -388,16 +385,16 @@ fn saved_is_true_only_of_the_repository_that_is_there() {
         &only_finds("another disk at the same path")
     ));
     assert!(back_up(&mut simulated, &saves_to("one")));
-    set_place(&mut simulated, BackupPlace::First, &[(ID, "one")]);
+    set_place(&mut simulated, BackupPlace::First, &[(ID.label, "one")]);
     assert!(volume(&simulated).last_backup.is_some(), "new credentials");
-    set_place(&mut simulated, BackupPlace::First, &[(ID, "two")]);
+    set_place(&mut simulated, BackupPlace::First, &[(ID.label, "two")]);
     assert_eq!(volume(&simulated).last_backup, None);
 }
 
 #[test]
 fn the_second_place_has_a_state_of_its_own_and_can_become_the_first() {
-    let mut simulated = cluster(&[(SCHEDULE, "CRON_TZ=UTC 0 9 * * *"), (KEEP, "7")]);
-    set_place(&mut simulated, BackupPlace::Second, &[(ID, "two")]);
+    let mut simulated = cluster(&[(SCHEDULE.label, "CRON_TZ=UTC 0 9 * * *"), (KEEP.label, "7")]);
+    set_place(&mut simulated, BackupPlace::Second, &[(ID.label, "two")]);
     simulated.pass(SignedDuration::from_mins(61));
     let steps = std::cell::Cell::new(0);
     perform(&mut simulated, |step| match steps.replace(steps.get() + 1) {
@@ -406,16 +403,14 @@ fn the_second_place_has_a_state_of_its_own_and_can_become_the_first() {
         _ => saves_to("two")(step),
     });
     let failed = |place| {
-        backup_secret::label(
-            controlapi::backup_places::secret(&simulated.view, place).unwrap(),
-            FAILED,
-        )
-        .is_some()
+        FAILED
+            .get(&simulated.view.backup_place(place).unwrap().spec)
+            .is_some()
     };
     assert_eq!(BackupPlace::ALL.map(failed), [true, false]);
     let saved = volume(&simulated).second_backup;
     assert!(saved.is_some() && volume(&simulated).last_backup.is_none());
-    set_place(&mut simulated, BackupPlace::First, &[(ID, "two")]);
+    set_place(&mut simulated, BackupPlace::First, &[(ID.label, "two")]);
     assert_eq!(
         (volume(&simulated).last_backup, volume(&simulated).second_backup),
         (saved, None)
@@ -425,14 +420,14 @@ fn the_second_place_has_a_state_of_its_own_and_can_become_the_first() {
 #[test]
 fn the_schedule_waits_at_another_clusters_place_until_a_user_has_saved_there() {
     let mut simulated = cluster(&[
-        (SCHEDULE, "CRON_TZ=UTC 0 9 * * *"),
-        (FOREIGN, "2026-12-01T03:00:00Z"),
+        (SCHEDULE.label, "CRON_TZ=UTC 0 9 * * *"),
+        (FOREIGN.label, "2026-12-01T03:00:00Z"),
     ]);
     simulated.pass(SignedDuration::from_mins(61));
     assert_eq!(open(&simulated), None);
     start(&mut simulated, OperationSpec::Backup(Backup::default())).unwrap();
     perform(&mut simulated, saves);
-    assert_eq!(label(&simulated, FOREIGN), None);
+    assert_eq!(label(&simulated, FOREIGN.label), None);
 }
 
 #[test]

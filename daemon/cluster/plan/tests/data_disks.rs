@@ -3,7 +3,7 @@
 use crate::simulated::disks::DATA_DISK;
 use crate::simulated::{SimulatedCluster, node_id, spec};
 use jiff::SignedDuration;
-use model::{NodeId, NodeState, TRUSTED_WORKERS, TaskState, TrustedWorkers};
+use model::{NodeId, NodeState, TaskState, TrustedWorkers};
 use state::Transaction;
 
 /// Three boards. Returns the number of the one that runs `db` and has its disk.
@@ -11,7 +11,10 @@ fn cluster(trusted: TrustedWorkers) -> (SimulatedCluster, usize) {
     let mut simulated = SimulatedCluster::new(3, 1);
     let mut cluster = (**simulated.view.cluster().unwrap()).clone();
     let labels = cluster.spec.labels.get_or_insert_default();
-    labels.insert(TRUSTED_WORKERS.to_owned(), trusted.to_string());
+    labels.insert(
+        model::settings::TRUSTED_WORKERS.label.to_owned(),
+        trusted.to_string(),
+    );
     simulated.commit(Transaction::new().update(cluster));
     simulated.disks.acknowledged.insert("db".to_owned(), 0);
     spec::create(&mut simulated, "db", &["image=ok", "replicas=1", "mount=db"]);

@@ -21,9 +21,9 @@ fn with_release(window: &str) -> SimulatedCluster {
     (1..=3).for_each(|number| runs(&mut simulated, number, "1"));
     let mut cluster = (**simulated.view.cluster().unwrap()).clone();
     let labels = [
-        (RELEASES_MODE, "auto"),
+        (settings::RELEASES.label, "auto"),
         (RELEASES_URL, URL),
-        (RELEASES_WINDOW, window),
+        (settings::RELEASES_WINDOW.label, window),
     ];
     cluster.spec.labels = Some(
         labels

@@ -9,6 +9,7 @@ mod apply;
 mod difference;
 mod format;
 mod kinds;
+mod settings;
 mod size;
 mod stream;
 mod transaction;

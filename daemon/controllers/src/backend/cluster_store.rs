@@ -136,6 +136,8 @@ impl Cluster for Backend {
     async fn usual_volume_driver(&self) -> VolumeDriver {
         let seen = self.manager().ok().map(|manager| manager.seen());
         let cluster = seen.as_ref().and_then(|seen| seen.view.cluster());
-        cluster.map_or(VolumeDriver::Local, |cluster| VolumeDriver::usual(&cluster.spec))
+        cluster
+            .and_then(|cluster| model::settings::VOLUME_DRIVER.get(&cluster.spec))
+            .unwrap_or_default()
     }
 }

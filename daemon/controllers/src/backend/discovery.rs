@@ -1,7 +1,7 @@
 //! The node's discovery sources, in the API's form.
 
+use model::{DiscoveryEntry, DiscoverySource};
 use node::survey::SourceReport;
-use server::backend::{DiscoveryEntry, DiscoverySource};
 use sources::State;
 use std::net::SocketAddr;
 

@@ -25,12 +25,13 @@ pub use peers::ForwardedRequests;
 
 use crate::Backend;
 use async_trait::async_trait;
-use controlapi::access::{self, ClientCredentials};
+use controlapi::access;
 use exec::local::{ContainerList as _, LocalRuntime};
 use model::distribution::Distribution;
+use model::{ClientCredentials, ContextRequest, DiscoverySource};
 use model::{Event, LogLine, LogOptions, LogSelector, Timestamp};
 use server::Error;
-use server::backend::{ContextRequest, DiscoverySource, Facts, RegistryAuth, Stream};
+use server::backend::{Facts, RegistryAuth, Stream};
 use std::sync::Arc;
 
 #[async_trait]

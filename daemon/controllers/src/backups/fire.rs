@@ -15,9 +15,10 @@ use backup::place::{Access, Location};
 use containers::Cluster as _;
 use fsutil::threads::run_blocking;
 use manager::Fire;
+use model::settings::backup as place;
 use model::{
     CLUSTER_PATH, Node, NodeId, OperationId, Recovery, RestoreCluster, RestoreClusterRequest, SecretSpec,
-    Snapshot, backup_secret, first_names, size_in_words,
+    Snapshot, first_names, size_in_words,
 };
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -261,16 +262,13 @@ fn place_secret(request: &RestoreClusterRequest, fire: &Fire) -> SecretSpec {
         Ok(Location::Board { board: None, folder }) => format!("{}:{}", fire.board, folder.display()),
         _ => request.repository.clone(),
     };
-    SecretSpec {
-        name: backup_secret::NAME.to_owned(),
-        labels: Some(
-            [
-                (backup_secret::REPOSITORY.to_owned(), location),
-                (backup_secret::ID.to_owned(), fire.repository.clone()),
-            ]
-            .into(),
-        ),
-        data: Some(backup_secret::data(request.key.reveal(), request.access.reveal())),
-        ..SecretSpec::default()
-    }
+    let mut labels = model::Labels::new();
+    place::REPOSITORY.set(&mut labels, Some(location));
+    place::ID.set(&mut labels, Some(fire.repository.clone()));
+    place::secret(
+        model::BackupPlace::First,
+        labels,
+        request.key.reveal(),
+        request.access.reveal(),
+    )
 }

@@ -7,13 +7,14 @@ use super::answer::Answer;
 use crate::Backend;
 use backup::place::Access;
 use containers::Cluster as _;
-use controlapi::{ClusterView, backup_places};
+use controlapi::ClusterView;
 use futures::StreamExt as _;
 use futures::future::try_join_all;
 use httpd::body;
+use model::settings::backup::{REPOSITORY, SCHEDULE, key_and_access};
 use model::{
     BackupPlace, BackupStep, ClusterMark, Node, NodeId, Operation, OperationId, OperationSpec, Progress,
-    Save, SnapshotTag, StepOutput, VOLUMES_PATH, backup_secret,
+    Save, SnapshotTag, StepOutput, VOLUMES_PATH,
 };
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -29,9 +30,10 @@ fn common(cluster: &ClusterView, operation: &Operation, step: &BackupStep) -> Re
         BackupStep::Check { place, .. } => *place,
         _ => operation.spec.backup_place(),
     };
-    let secret = backup_places::secret(view, place)
+    let secret = view
+        .backup_place(place)
         .ok_or_else(|| Error::NotFound("backups are no longer set up".to_owned()))?;
-    let (key, access) = backup_secret::key_and_access(secret).unwrap_or_default();
+    let (key, access) = key_and_access(&secret.spec).unwrap_or_default();
     let mark = view.cluster().map(|cluster| ClusterMark::of(cluster));
     let reason = match &operation.spec {
         OperationSpec::Backup(spec) => (!spec.nightly).then_some("by-hand"),
@@ -42,7 +44,7 @@ fn common(cluster: &ClusterView, operation: &Operation, step: &BackupStep) -> Re
         .flat_map(ClusterMark::tags)
         .chain(reason.map(|reason| SnapshotTag::Reason.with(reason)));
     Ok(json!({
-        "Repository": backup_secret::label(secret, backup_secret::REPOSITORY), "Key": key, "Access": access, "Queue": true,
+        "Repository": REPOSITORY.get(&secret.spec), "Key": key, "Access": access, "Queue": true,
         "Tags": tags.collect::<Vec<_>>(), "Cluster": mark,
     }))
 }
@@ -60,9 +62,12 @@ fn saving(share: &Save) -> Value {
 
 fn forgetting(cluster: &ClusterView, days: usize) -> Value {
     let view = &cluster.view;
-    let schedule = backup_places::secret(view, BackupPlace::First)
-        .and_then(|secret| backup_secret::label(secret, backup_secret::SCHEDULE));
-    let zone = schedule.and_then(|schedule| schedule.strip_prefix("CRON_TZ=")?.split(' ').next());
+    let schedule = view
+        .backup_place(BackupPlace::First)
+        .and_then(|secret| SCHEDULE.get(&secret.spec));
+    let zone = schedule
+        .as_ref()
+        .and_then(|schedule| schedule.strip_prefix("CRON_TZ=")?.split(' ').next());
     // What a volume shows as its last backup must stay there, however old it is.
     let local = view
         .local_volumes()

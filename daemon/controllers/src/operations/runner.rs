@@ -105,7 +105,7 @@ fn login_for(manager: &Manager, operation: &OperationId, step: &Step) -> Option<
         .filter_map(|id| view.service(id));
     let mut own = services
         .filter(|service| model::tag_and_digest(service.spec.image()).is_some_and(|(own, _)| own == tagged));
-    own.find_map(|service| service.registry_auth.clone())
+    own.find_map(|service| view.login_of(service))
 }
 
 /// Has a step performed, and returns its last event.

@@ -93,7 +93,8 @@ impl Backend {
         let Some((tag, _)) = tag_and_digest(image) else {
             return;
         };
-        let answer = match runtime::credentials(service.registry_auth.as_ref()) {
+        let login = manager.store().view().login_of(service);
+        let answer = match runtime::credentials(login.as_ref()) {
             Ok(login) => Box::pin(self.newest_digest(manager, service, tag, login)).await,
             Err(error) => Err(error),
         };

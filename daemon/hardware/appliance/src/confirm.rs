@@ -8,7 +8,7 @@ use crate::slots::{Paths, Slot, State, restart, states};
 use anyhow::Context as _;
 use clap::Args;
 use client::ApiClient;
-use http::Method;
+use model::api;
 use model::{BoardReport, BoardState, LastMessage};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -104,7 +104,7 @@ async fn watch(mut health_check: HealthCheck, api_client: &ApiClient) -> Result<
 
 async fn ask_daemon(api_client: &ApiClient) -> anyhow::Result<Observation> {
     let process = api_client.process().await?;
-    let report: BoardReport = api_client.json(Method::GET, "/bramble/board", None).await?;
+    let report: BoardReport = api_client.call(api::board()).await?;
     let cluster_state = match report.state {
         BoardState::Idle => ClusterState::Out,
         BoardState::Searching => ClusterState::Searching,

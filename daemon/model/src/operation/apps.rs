@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 /// The move of an app to a board or disk.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct MoveApp {
     /// The app's name.
@@ -22,6 +23,7 @@ pub struct MoveApp {
 
 /// The replication of all volumes of an app.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ProtectApp {
     /// The app's name.
@@ -32,6 +34,7 @@ pub struct ProtectApp {
 
 /// An app continues on another board, with the last backups of its lost volumes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct RecoverApp {
     /// The app's name.
@@ -45,6 +48,7 @@ pub struct RecoverApp {
 /// The parts of an operation that have not ended.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct OperationParts {
     /// The part that is under way.

@@ -1,4 +1,4 @@
-//! Backups and restores as operations, and the cluster's backup settings.
+//! Backups and restores as operations.
 
 use crate::{NodeId, ServiceId, SnapshotTag, VolumeId};
 use serde::{Deserialize, Serialize};
@@ -8,11 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The route of the Engine API at which a board works on a repository. Requests to it carry the repository's key.
 pub const BACKUP_WORK_ROUTE: &str = "/bramble/board/backup";
 
-/// The route of the Engine API that reads and sets the places of backups.
-pub const BACKUP_SETTINGS_ROUTE: &str = "/bramble/backup";
-
 /// One of the places that get all backups. Each has a repository, a secret and a state of its own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum BackupPlace {
     /// The place that restores use by default. Its secret has the schedule of both.
@@ -29,7 +27,7 @@ impl BackupPlace {
     /// The name of its secret.
     pub fn secret(self) -> &'static str {
         match self {
-            Self::First => backup_secret::NAME,
+            Self::First => "bramble-backup",
             Self::Second => "bramble-backup-second",
         }
     }
@@ -63,58 +61,9 @@ impl BackupPlace {
     }
 }
 
-/// The secret with the key of a backup repository. Its labels have the settings, and the state of the schedule.
-pub mod backup_secret {
-    use base64::prelude::{BASE64_STANDARD, Engine as _};
-
-    /// Its name, for the first place.
-    pub const NAME: &str = "bramble-backup";
-    /// The ID of the repository that was last seen there.
-    pub const ID: &str = "bramble.backup.id";
-    /// The time of another cluster's last backup there, until a user decides that this cluster's backups go there too.
-    pub const FOREIGN: &str = "bramble.backup.foreign";
-    /// The repository's place.
-    pub const REPOSITORY: &str = "bramble.backup.repository";
-    /// The schedule, as cron has it.
-    pub const SCHEDULE: &str = "bramble.backup.schedule";
-    /// The number of days that are kept.
-    pub const KEEP: &str = "bramble.backup.keep";
-    /// The time at which the last scheduled backup began.
-    pub const LAST: &str = "bramble.backup.last";
-    /// Present from the beginning of a scheduled backup to its end.
-    pub const UNFINISHED: &str = "bramble.backup.unfinished";
-    /// The reason why the last scheduled backup failed.
-    pub const FAILED: &str = "bramble.backup.failed";
-    /// The number of its attempts that have failed.
-    pub const FAILURES: &str = "bramble.backup.failures";
-    /// The damage that the last check has found.
-    pub const DAMAGED: &str = "bramble.backup.damaged";
-
-    /// The secret's data: the key and, on a second line, the server's credentials.
-    pub fn data(key: &str, access: &serde_json::Value) -> crate::Hidden<String> {
-        let text = match access.is_null() {
-            true => key.to_owned(),
-            false => format!("{key}\n{access}"),
-        };
-        crate::Hidden::new(BASE64_STANDARD.encode(text))
-    }
-
-    /// The key and the server's credentials in a secret's data.
-    pub fn key_and_access(secret: &crate::Secret) -> Option<(String, serde_json::Value)> {
-        let data = BASE64_STANDARD.decode(secret.spec.data.as_ref()?.reveal()).ok()?;
-        let text = String::from_utf8(data).ok()?;
-        let (key, access) = text.split_once('\n').unwrap_or((&text, ""));
-        Some((key.to_owned(), serde_json::from_str(access).unwrap_or_default()))
-    }
-
-    /// A label of the secret.
-    pub fn label<'s>(secret: &'s crate::Secret, name: &str) -> Option<&'s str> {
-        secret.spec.labels.as_ref()?.get(name).map(String::as_str)
-    }
-}
-
 /// A backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Backup {
     /// The volumes or apps to save; the plan adds the other volumes of their apps. Without any: all volumes, and the cluster itself.
@@ -131,6 +80,7 @@ pub struct Backup {
 /// An app as its backups describe it.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct SavedApp {
     /// Its name.
@@ -162,6 +112,7 @@ impl SavedApp {
 
 /// One board's share of a backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Save {
     /// The volumes to save; an empty list means all of the board's volumes, and its named images.
@@ -180,6 +131,7 @@ pub struct Save {
 
 /// The replacement of a replicated volume whose copies are all lost by a new one with its backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct RestoreLost {
     /// Its name.
@@ -197,6 +149,7 @@ pub struct RestoreLost {
 /// The restore of a volume.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Restore {
     /// The snapshot's id.
@@ -220,6 +173,7 @@ pub struct Restore {
 
 /// A step on the backup repository. The leader asks the board by its route for backups, which boards of earlier releases have too.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum BackupStep {
     /// Saves volumes of the board.
     Save(Save),
@@ -281,6 +235,7 @@ pub struct SavedVolume {
 
 /// How far a backup has come.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BackupStatus {
     /// The boards that were asked, once for each step.

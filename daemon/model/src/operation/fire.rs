@@ -5,13 +5,9 @@ use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
 
-/// The route at which a board becomes the manager of a saved cluster.
-pub const RESTORE_CLUSTER_ROUTE: &str = "/bramble/board/restore-cluster";
-/// The route at which a board gives up its cluster, to join the restored one.
-pub const REJOIN_ROUTE: &str = "/bramble/board/rejoin";
-
 /// A request to [`RESTORE_CLUSTER_ROUTE`].
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct RestoreClusterRequest {
     /// The repository's location.
@@ -34,9 +30,11 @@ pub struct RestoreClusterRequest {
 
 /// The operation with which a restored store begins.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct RestoreCluster {
     /// The time of the cluster's backup.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub saved_at: Timestamp,
     /// The host names of the new boards that are waited for.
     pub boards: Vec<String>,
@@ -46,6 +44,7 @@ pub struct RestoreCluster {
 
 /// What a cluster's restore has yet to do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Recovery {
     /// The boards of the saved cluster that have neither returned nor been replaced.
@@ -70,6 +69,7 @@ pub struct Recovery {
 
 /// A board of the saved cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct OldBoard {
     /// Its node.
@@ -86,6 +86,7 @@ pub struct OldBoard {
 
 /// An image that had a user's name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct LostImage {
     /// Its name.
@@ -99,6 +100,7 @@ pub struct LostImage {
 /// A board's copy of a volume, or a replicated volume.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct LostVolume {
     /// Its name.

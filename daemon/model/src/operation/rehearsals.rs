@@ -19,6 +19,7 @@ pub fn is_of_rehearsal(name: &str) -> bool {
 
 /// A rehearsal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Rehearse {
     /// The app's name.
@@ -29,6 +30,7 @@ pub struct Rehearse {
 
 /// How far a rehearsal has come.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct RehearsalProgress {
     /// The app's volumes, each with the backup that is restored.
@@ -42,11 +44,14 @@ pub struct RehearsalProgress {
 /// The outcome of an app's rehearsals.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Rehearsals {
     /// The end of the last attempt.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub tried_at: Timestamp,
     /// The end of the last rehearsal in which the app became healthy.
+    #[cfg_attr(test, schemars(with = "Option<String>"))]
     pub proved_at: Option<Timestamp>,
     /// The reason why the last rehearsal failed.
     pub failure: Option<String>,

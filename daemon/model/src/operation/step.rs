@@ -10,6 +10,7 @@ use serde_with::skip_serializing_none;
 /// One step of an operation.
 #[skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase")]
 pub struct Step {
     /// The board that performs it; absent for the leader.
@@ -35,6 +36,7 @@ impl Step {
 
 /// The work of a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum Action {
     /// Adds up the files of these volumes, and reports the board's room.
     Measure(Vec<String>),
@@ -74,6 +76,7 @@ pub enum Action {
 /// Volumes whose files are copied.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Transfer {
     /// Their names.
@@ -130,6 +133,7 @@ impl StepEvent {
 
 /// The progress of a step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Progress {
     /// What is being worked on, or waited for.

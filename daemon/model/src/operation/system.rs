@@ -11,15 +11,12 @@ pub const UPDATE_IMPOSSIBLE_LABEL: &str = "bramble.update.impossible";
 pub const UPDATE_FAILED_LABEL: &str = "bramble.update.failed";
 /// The URL of the latest release's bundle: an engine label from a board's image, and a label of the cluster that overrides it.
 pub const RELEASES_URL: &str = "bramble.releases.url";
-/// The cluster's label with its reaction to a new release: `off`, `notify` or `auto`.
-pub const RELEASES_MODE: &str = "bramble.releases";
-/// The cluster's label with the times at which an automatic system update may begin.
-pub const RELEASES_WINDOW: &str = "bramble.releases.window";
 /// The minutes that each step may take on one board, unless a user says otherwise.
 pub const UPDATE_STEP_MINUTES: u64 = 30;
 
 /// An update of all boards that run Bramble's image.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct UpdateSystem {
     /// The bundle to install.
@@ -31,6 +28,7 @@ pub struct UpdateSystem {
 /// A bundle, and where a board gets it.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BundlePlaces {
     /// Its version. A board refuses any other.
@@ -57,6 +55,7 @@ pub fn url_without_secrets(url: &str) -> String {
 
 /// A board's part in an update.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum SystemStep {
     /// Gets the bundle, and writes it to the idle slot. [`super::StepOutput::bytes`] is 0 unless the board keeps the file.
     Write(BundlePlaces),
@@ -69,6 +68,7 @@ pub enum SystemStep {
 /// How far an update has come.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct SystemProgress {
     /// The boards whose idle slots have the new system.
@@ -86,6 +86,7 @@ pub struct SystemProgress {
 /// What an update is doing or waiting for.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct UpdateActivity {
     /// The board concerned, if it is one.
@@ -93,11 +94,13 @@ pub struct UpdateActivity {
     /// In words, such as `draining`.
     pub text: String,
     /// Its start.
+    #[cfg_attr(test, schemars(with = "String"))]
     pub since: Timestamp,
 }
 
 /// The boards that were told to restart, by their IDs. The web page of 97078229 leaves this in a file, so the fields keep their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RolloutProgress {
     /// Boards that were told, or are about to be, with the earlier failure that each reported at that time.
     pub sent: BTreeMap<String, Option<String>>,
@@ -112,6 +115,7 @@ pub struct RolloutProgress {
 /// A bundle's manifest.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase")]
 pub struct BundleManifest {
     /// The boards that it is for.

@@ -1,9 +1,7 @@
 //! New releases: where the cluster looks for them, and whether one is newer than its boards' systems.
 
-use model::{
-    AppUpdateMode, ClusterSpec, Node, NodeRole, RELEASES_MODE, RELEASES_URL, RELEASES_WINDOW, ReleaseCheck,
-    SYSTEM_LABEL,
-};
+use model::settings::{RELEASES, RELEASES_URL, RELEASES_WINDOW};
+use model::{AppUpdateMode, ClusterSpec, Node, NodeRole, ReleaseCheck, SYSTEM_LABEL};
 
 const DEFAULT_WINDOW: &str = "03:00-05:00";
 
@@ -21,23 +19,23 @@ pub struct ReleasePolicy {
 impl ReleasePolicy {
     /// The policy by the cluster's labels and its boards' images.
     pub fn of<'a>(cluster: &ClusterSpec, mut nodes: impl Iterator<Item = &'a Node>) -> Self {
-        let label = |name| cluster.labels.as_ref().and_then(|labels| labels.get(name));
         // A node chooses its own engine labels, so a worker could make the leader fetch any URL.
-        let of_image = || {
+        let mut of_image = || {
             nodes.find_map(|node| {
                 node.description
-                    .engine_label(RELEASES_URL)
+                    .engine_label(model::RELEASES_URL)
                     .filter(|_| node.spec.role == NodeRole::Manager)
             })
         };
         Self {
-            mode: label(RELEASES_MODE)
-                .and_then(|mode| AppUpdateMode::parse(mode))
-                .unwrap_or(AppUpdateMode::Notify),
-            window: label(RELEASES_WINDOW)
-                .map_or(DEFAULT_WINDOW, String::as_str)
-                .to_owned(),
-            url: label(RELEASES_URL).or_else(of_image).cloned(),
+            mode: RELEASES.get(cluster).unwrap_or(AppUpdateMode::Notify),
+            window: RELEASES_WINDOW
+                .get(cluster)
+                .unwrap_or_else(|| DEFAULT_WINDOW.to_owned()),
+            url: RELEASES_URL
+                .get(cluster)
+                .map(|url| url.0)
+                .or_else(|| of_image().cloned()),
         }
     }
 

@@ -2,7 +2,6 @@
 
 pub mod backups;
 pub mod diagnostics;
-mod discovery;
 mod facts;
 pub mod hardware;
 pub mod operations;
@@ -11,18 +10,18 @@ pub mod updates;
 pub mod volumes;
 
 pub use containers::Stream;
-pub use discovery::{DISCOVERY_ROUTE, DiscoveryEntry, DiscoverySource};
 pub use facts::{Facts, KernelLimits};
-pub use requests::{ContextRequest, InitRequest, JoinRequest, Swarm, UnlockRequest};
+use model::{ContextRequest, DiscoverySource};
+pub use requests::{InitRequest, JoinRequest, Swarm, UnlockRequest};
 
 use crate::Error;
 use crate::peers::Peers;
 use async_trait::async_trait;
 use backups::Backups;
-use controlapi::access::ClientCredentials;
 use diagnostics::Diagnostics;
 use exec::local::LocalRuntime;
 use hardware::Hardware;
+use model::ClientCredentials;
 use model::distribution::Distribution;
 use model::{BoardReport, Condition, Event, Hidden, LogLine, LogOptions, LogSelector, Timestamp};
 use operations::Operations;

@@ -2,8 +2,8 @@
 
 use crate::Error;
 use async_trait::async_trait;
-use model::{AccessRole, Availability, ClusterSpec, Hidden};
-use serde::{Deserialize, Serialize};
+use model::{Availability, ClusterSpec, Hidden};
+use serde::Deserialize;
 
 /// This board's membership in a swarm.
 #[async_trait]
@@ -61,18 +61,6 @@ pub struct JoinRequest {
 #[allow(missing_docs)]
 pub struct UnlockRequest {
     pub unlock_key: Hidden<String>,
-}
-
-/// `POST /bramble/contexts`
-#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub struct ContextRequest {
-    /// The name of its holder.
-    pub name: String,
-    /// The role of its holder.
-    pub role: AccessRole,
-    /// Its lifetime.
-    pub days: u64,
 }
 
 #[cfg(test)]

@@ -116,6 +116,14 @@ impl Call<()> {
         self.reply(limit, |body, limit| Box::pin(read_list(body, limit)))
     }
 
+    /// A `GET` of the table in [`model::api`] whose reply is such a list.
+    pub(super) fn list_of<T: DeserializeOwned + Send + 'static>(
+        call: model::api::Call<Vec<T>>,
+        limit: usize,
+    ) -> Call<Vec<T>> {
+        Self::new(Method::GET, &call.uri).list(limit)
+    }
+
     /// The reply is a stream of lines, each of at most `limit` bytes.
     pub(super) fn lines(self, limit: usize) -> Call<Stream<String>> {
         self.reply(limit, |body, limit| Box::pin(ready(Ok(body::lines(body, limit)))))

@@ -7,16 +7,16 @@ use super::failover::Retry;
 use crate::backend::{RegistryAuth, Stream};
 use crate::routes::diagnostics::BOARD_HISTORY;
 use crate::routes::images::{ListedImage, PrunedImages};
-use crate::routes::operations::{LOCAL_VOLUMES, STEPS};
+use crate::routes::operations::STEPS;
 use crate::routes::volumes::REPLICATED_VOLUMES;
 use axum::http::Method;
 use bytes::Bytes;
 use containers::volumes::{NewVolume, ReplicatedVolumeState};
 use containers::{BoardContainer, BoardImage, ClusterContainer, ContainerCreateConfig, CreatedContainer};
+use model::api;
 use model::{
-    BACKUP_WORK_ROUTE, BoardReport, CONDITIONS_ROUTE, Cluster, Condition, HistoryFilter, HistoryPage,
-    ImageNames, LocalVolume, NameChange, Node, OPERATIONS_ROUTE, Operation, Service, ServiceId, StepRequest,
-    Timestamp, Volume,
+    BACKUP_WORK_ROUTE, BoardReport, Cluster, Condition, HistoryFilter, HistoryPage, ImageNames, LocalVolume,
+    NameChange, Node, Operation, ServiceId, StepRequest, Timestamp, Volume,
 };
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -92,7 +92,7 @@ pub fn cluster_info() -> Call<Info> {
 
 /// The conditions of the whole cluster.
 pub fn conditions() -> Call<Vec<Condition>> {
-    Call::new(Method::GET, CONDITIONS_ROUTE).list(MAX_LIST)
+    Call::list_of(api::conditions(), MAX_LIST)
 }
 
 /// The entries of the history that follow the one with this id.
@@ -102,12 +102,12 @@ pub fn shared_history(after: &str) -> Call<HistoryPage> {
 
 /// All operations.
 pub fn operations() -> Call<Vec<Operation>> {
-    Call::new(Method::GET, OPERATIONS_ROUTE).list(MAX_LIST)
+    Call::list_of(api::operations(), MAX_LIST)
 }
 
 /// The local volumes and folders of all nodes.
 pub fn local_volumes() -> Call<Vec<LocalVolume>> {
-    Call::new(Method::GET, LOCAL_VOLUMES).list(MAX_LIST)
+    Call::list_of(api::local_volumes(), MAX_LIST)
 }
 
 /// All replicated volumes, with the reports of their nodes.
@@ -372,10 +372,10 @@ pub fn backup_work(request: &Value) -> Call<Stream<String>> {
 
 /// Has a board give up its cluster for the restored one that has this manager.
 pub fn rejoin(manager: &model::NodeId) -> Call<()> {
-    Call::new(Method::POST, model::REJOIN_ROUTE).body(manager)
+    Call::new(Method::POST, "/bramble/board/rejoin").body(manager)
 }
 
 /// A board's disks.
 pub fn disks() -> Call<Vec<model::DataDisk>> {
-    Call::new(Method::GET, model::BOARD_DISKS_ROUTE).json()
+    Call::list_of(api::board_disks(), MAX_LIST)
 }

@@ -1,13 +1,4 @@
 //! Backups, for `bramble backup` and `bramble restore`. Docker has no such routes.
-//!
-//! | route | |
-//! |---|---|
-//! | `GET /bramble/backup` | the repository, its key and the schedule: the secret `bramble-backup` with its data; `?place=second` |
-//! | `POST /bramble/backup` | sets a place, from the spec of its secret |
-//! | `POST /bramble/board/restore-cluster` | makes this board the manager of a saved cluster; answers with the ID of the operation |
-//! | `POST /bramble/board/rejoin` | has this board join the restored cluster whose manager has this ID |
-//! | `POST /bramble/board/backup` | work of this board on a repository, such as saving its volumes |
-//! | `/bramble/board/repository/{folder}/…` | a repository on this board's disk, by restic's REST protocol |
 
 use crate::Error;
 use crate::backend::backups::BackupRequest;
@@ -21,22 +12,21 @@ use httpd::HttpError;
 use httpd::body::{JsonBody, incoming, stream};
 use httpd::json_lines::lines;
 use model::{
-    BACKUP_SETTINGS_ROUTE, BACKUP_WORK_ROUTE, BackupPlace, NodeId, OperationId, REJOIN_ROUTE,
-    RESTORE_CLUSTER_ROUTE, RestoreClusterRequest, Secret, SecretId, SecretSpec,
+    BACKUP_WORK_ROUTE, BackupPlace, NodeId, OperationId, RestoreClusterRequest, Secret, SecretId, SecretSpec,
 };
 use serde::Deserialize;
 
 /// The route that only the leader answers.
 pub(crate) fn routes_of_leader() -> Router<ApiState> {
-    Router::new().route(BACKUP_SETTINGS_ROUTE, get(settings).post(set_place))
+    Router::new().route("/bramble/backup", get(settings).post(set_place))
 }
 
 /// The routes that every board answers for itself.
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
         .route(BACKUP_WORK_ROUTE, post(work))
-        .route(RESTORE_CLUSTER_ROUTE, post(restore_cluster))
-        .route(REJOIN_ROUTE, post(rejoin))
+        .route("/bramble/board/restore-cluster", post(restore_cluster))
+        .route("/bramble/board/rejoin", post(rejoin))
         .route("/bramble/board/repository/{folder}/", any(repository))
         .route("/bramble/board/repository/{folder}/{*file}", any(repository))
 }

@@ -12,7 +12,7 @@ use controlapi::history;
 use futures::future::join_all;
 use httpd::{HttpError, Query};
 use model::errdefs::Reason;
-use model::{AccessRole, CHECKUP_ROUTE, HistoryFilter, HistoryPage, Node, NodeRole, NodeState};
+use model::{AccessRole, HistoryFilter, HistoryPage, Node, NodeRole, NodeState};
 use serde_json::Value;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -31,7 +31,7 @@ const MAX_BOARDS: usize = 32;
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
         .route(BOARD_HISTORY, get(board_history))
-        .route(CHECKUP_ROUTE, post(checkup))
+        .route("/bramble/board/checkup", post(checkup))
 }
 
 fn filter(query: &Query) -> Result<HistoryFilter, Error> {

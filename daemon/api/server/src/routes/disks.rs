@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use httpd::{HttpError, body};
-use model::{BOARD_DISKS_ROUTE, DISKS_ROUTE, DataDisk, DiskList};
+use model::{DataDisk, DiskList};
 use std::time::Duration;
 
 /// Longer than a board waits for its disks.
@@ -15,8 +15,8 @@ const TIMEOUT: Duration = Duration::from_secs(6);
 
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
-        .route(DISKS_ROUTE, get(of_all_boards))
-        .route(BOARD_DISKS_ROUTE, get(of_this_board))
+        .route("/bramble/disks", get(of_all_boards))
+        .route("/bramble/board/disks", get(of_this_board))
         .route("/bramble/board/disks/{disk}", post(change))
 }
 

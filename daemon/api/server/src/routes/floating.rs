@@ -1,4 +1,4 @@
-//! The floating address; [`FLOATING_ROUTE`] describes the requests. Docker has no such route.
+//! The floating address. Docker has no such route.
 
 use crate::Error;
 use crate::peers::Forwarded;
@@ -9,14 +9,9 @@ use axum::middleware::{Next, from_fn_with_state as layer};
 use axum::response::Response;
 use axum::routing::{delete, get, put};
 use axum::{Json, Router};
-use controlapi::cluster::Rotate;
 use httpd::body::refused;
 use httpd::{HttpError, Query, query};
-use model::errdefs::Reason;
-use model::{FLOATING_ADDRESS, FLOATING_ROUTE, FloatingSetting, FloatingStatus};
-
-/// Tries of a change that races with other changes of the cluster.
-const TRIES: usize = 5;
+use model::{FloatingSetting, FloatingStatus};
 
 pub(crate) fn routes(state: &ApiState) -> Router<ApiState> {
     let to_leader = layer(state.clone(), forward_to_leader);
@@ -25,7 +20,7 @@ pub(crate) fn routes(state: &ApiState) -> Router<ApiState> {
         .route_layer(layer(state.clone(), check));
     let changes = changes.merge(delete(remove).route_layer(to_leader));
     let changes = changes.route_layer(layer(state.clone(), super::in_swarm));
-    Router::new().route(FLOATING_ROUTE, get(show).merge(changes))
+    Router::new().route("/bramble/address", get(show).merge(changes))
 }
 
 async fn show(State(state): State<ApiState>) -> Json<FloatingStatus> {
@@ -70,7 +65,10 @@ async fn set(State(state): State<ApiState>, query: Query) -> Result<Json<Floatin
         );
         return Err(Error::Conflict(text).into());
     }
-    store(&state, Some(&text)).await?;
+    state
+        .backend
+        .submit(controlapi::Request::SetFloatingAddress(Some(setting)))
+        .await?;
     Ok(Json(FloatingStatus {
         setting: Some(text),
         address: setting.fixed(),
@@ -79,29 +77,9 @@ async fn set(State(state): State<ApiState>, query: Query) -> Result<Json<Floatin
 }
 
 async fn remove(State(state): State<ApiState>) -> Result<Json<FloatingStatus>, HttpError> {
-    store(&state, None).await?;
+    state
+        .backend
+        .submit(controlapi::Request::SetFloatingAddress(None))
+        .await?;
     Ok(Json(FloatingStatus::default()))
-}
-
-async fn store(state: &ApiState, setting: Option<&str>) -> Result<(), Error> {
-    let mut tries = 0;
-    loop {
-        let cluster = state.backend.view().await?.cluster();
-        let mut cluster = cluster.ok_or_else(|| Error::not_found("the cluster"))?;
-        let labels = cluster.spec.labels.get_or_insert_default();
-        match setting {
-            Some(setting) => labels.insert(FLOATING_ADDRESS.to_owned(), setting.to_owned()),
-            None => labels.remove(FLOATING_ADDRESS),
-        };
-        let update = controlapi::Request::UpdateCluster(
-            cluster.meta.version,
-            Box::new(cluster.spec),
-            Rotate::default(),
-        );
-        tries += 1;
-        match state.backend.submit(update).await {
-            Err(error) if error.is(Reason::OutOfSequence) && tries < TRIES => {}
-            submitted => return submitted,
-        }
-    }
 }

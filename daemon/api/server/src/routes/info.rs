@@ -31,7 +31,9 @@ pub(crate) async fn info(
         .iter()
         .map(|one| warning(one, &facts.node_id))
         .collect();
-    facts.cluster = facts.cluster.map(|cluster| client.visible(cluster));
+    if let Some(cluster) = &mut facts.cluster {
+        model::settings::redact(&mut cluster.spec, client.role);
+    }
     // Its URL may contain a password.
     let is_admin = client.role == AccessRole::Admin;
     facts

@@ -25,7 +25,6 @@ pub(crate) fn routes() -> Router<ApiState> {
         .route("/bramble/nodes/{id}/update", post(answer))
         .route("/bramble/nodes/{id}/backup", post(answer))
         .route("/bramble/nodes/{id}/repository/{*file}", any(answer))
-        .route("/bramble/nodes/{id}/moves", post(answer))
 }
 
 fn of_this_board() -> Router<ApiState> {

@@ -1,15 +1,4 @@
 //! Operations and local volumes, for `bramble` and the web page. Docker has no such routes.
-//!
-//! | route | |
-//! |---|---|
-//! | `GET /bramble/operations`, `…/{id}` | operations with their progress; the beginning of an id will do |
-//! | `PUT /bramble/operations/{id}` | starts one. The client chooses the id, so that a retry starts no second one |
-//! | `PUT /bramble/operations/{id}/cancel` | has one undone |
-//! | `GET /bramble/local-volumes` | which boards have which local volumes and folders |
-//! | `PUT /bramble/local-volumes/use?name=&node=` | the copy on that node counts |
-//! | `POST /bramble/local-volumes/start-empty?name=` | its users go on without the lost copies |
-//! | `POST /bramble/board/steps` | the leader has this board perform a step |
-//! | `POST /bramble/board/changes/{volume}` | what has changed in a volume of this board; boards ask each other |
 
 use crate::Error;
 use crate::peers::proxy::forward_to_leader;
@@ -26,21 +15,19 @@ use futures::StreamExt as _;
 use httpd::body::{self, ExactJson, incoming};
 use httpd::json_lines::lines;
 use httpd::{HttpError, JsonList, Query};
-use model::{LocalVolume, OPERATIONS_ROUTE, Operation, OperationSpec, StepRequest};
+use model::{LocalVolume, Operation, OperationSpec, StepRequest};
 
-/// The path of all local volumes.
-pub const LOCAL_VOLUMES: &str = "/bramble/local-volumes";
 /// The path at which a board performs steps.
 pub const STEPS: &str = "/bramble/board/steps";
 
 pub(crate) fn routes_of_leader(state: &ApiState) -> Router<ApiState> {
     Router::new()
-        .route(OPERATIONS_ROUTE, get(list))
-        .route(&format!("{OPERATIONS_ROUTE}/{{id}}"), get(inspect).put(create))
-        .route(&format!("{OPERATIONS_ROUTE}/{{id}}/cancel"), put(cancel))
-        .route(LOCAL_VOLUMES, get(local_volumes))
-        .route(&format!("{LOCAL_VOLUMES}/use"), put(use_copy))
-        .route(&format!("{LOCAL_VOLUMES}/start-empty"), post(start_empty))
+        .route("/bramble/operations", get(list))
+        .route("/bramble/operations/{id}", get(inspect).put(create))
+        .route("/bramble/operations/{id}/cancel", put(cancel))
+        .route("/bramble/local-volumes", get(local_volumes))
+        .route("/bramble/local-volumes/use", put(use_copy))
+        .route("/bramble/local-volumes/start-empty", post(start_empty))
         .layer(from_fn_with_state(state.clone(), forward_to_leader))
         .layer(from_fn_with_state(state.clone(), ensure_store))
 }

@@ -1,6 +1,5 @@
 //! `/_ping`, `/version` and `/metrics`, and what people see of a board.
 
-use crate::backend::DiscoverySource;
 use crate::routes::version::{API_VERSION, ENGINE_VERSION, MIN_API_VERSION, RELEASE, text};
 use crate::state::ApiState;
 use axum::Json;
@@ -8,6 +7,7 @@ use axum::extract::State;
 use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
 use httpd::HttpError;
+use model::DiscoverySource;
 use model::{BoardReport, Condition};
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! A standby's takeover; [`TAKEOVER_ROUTE`] describes the requests. Docker has no such route.
+//! A standby's takeover. Docker has no such route.
 
 use crate::Error;
 use crate::state::ApiState;
@@ -6,10 +6,10 @@ use axum::extract::State;
 use axum::routing::get;
 use axum::{Json, Router};
 use httpd::{HttpError, Query};
-use model::{TAKEOVER_ROUTE, TakeoverStatus};
+use model::TakeoverStatus;
 
 pub(crate) fn routes() -> Router<ApiState> {
-    Router::new().route(TAKEOVER_ROUTE, get(show).post(take_over))
+    Router::new().route("/bramble/takeover", get(show).post(take_over))
 }
 
 async fn show(State(state): State<ApiState>) -> Json<TakeoverStatus> {

@@ -5,8 +5,8 @@ use super::mock_backend::{MockBackend, ask};
 use super::mock_runtime::HEAD_READ;
 use crate::roles::Client;
 use crate::{for_client, router};
+use client::ApiClient;
 use futures::StreamExt as _;
-use httpd::Engine;
 use httpd::body::whole;
 use httpd::connection;
 use model::AccessRole;
@@ -60,11 +60,13 @@ async fn without_an_upgrade_the_output_is_the_rest_of_the_connection() {
 #[tokio::test]
 async fn a_client_in_this_process_runs_a_command() {
     let router = router(std::sync::Arc::new(MockBackend::default()));
-    let engine = Engine::new(router, AccessRole::Admin);
+    let engine = ApiClient::in_process(router, AccessRole::Admin, "a test");
     let created = engine.create_exec("/containers/c1234", json!({ "Cmd": ["x"] }));
     let path = format!("/exec/{}/start", created.await.unwrap());
     let input = futures::stream::pending().boxed();
-    let output = engine.start_exec(&path, &json!({ "Tty": true }), input).await;
+    let output = engine
+        .start_exec(&path, &json!({ "Tty": true }), httpd::hijack::input(input))
+        .await;
     assert_eq!(whole(output.unwrap(), 100).await.unwrap(), "out");
 }
 

@@ -13,9 +13,9 @@ use crate::backend::*;
 use crate::{Backend, Error, Place, answer, router};
 use async_trait::async_trait;
 use bytes::Bytes;
-use controlapi::access::ClientCredentials;
 use exec::local::LocalRuntime;
 use futures::StreamExt as _;
+use model::ClientCredentials;
 use model::distribution::Distribution;
 use model::*;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
@@ -117,7 +117,7 @@ impl Backend for MockBackend {
     async fn take_over(&self) -> Result<(), Error> {
         Ok(())
     }
-    fn discovery(&self) -> Vec<crate::backend::DiscoverySource> {
+    fn discovery(&self) -> Vec<model::DiscoverySource> {
         Vec::new()
     }
     async fn conditions(&self) -> Vec<model::Condition> {

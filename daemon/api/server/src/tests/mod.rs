@@ -12,6 +12,7 @@ mod made_again;
 mod malformed_bodies;
 mod mock_backend;
 mod mock_runtime;
+mod openapi;
 mod roles;
 mod route_table;
 mod stats;

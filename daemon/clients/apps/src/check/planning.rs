@@ -1,29 +1,27 @@
 //! The second half of a check: from the translated file to the plan, and the problems that depend on the cluster.
 
 use super::{Check, Choices, Folder};
-use crate::api::{Api, EmptyCluster};
+use crate::api::empty_cluster;
 use crate::data::{self, Places};
 use crate::image_volumes::ImageVolumes;
 use crate::plan::{self, Action};
 use crate::problem::{Problem, Severity, has_error};
 use crate::{capacity, conflicts, disks, images, kept, review, versions};
+use client::ApiClient;
 use model::errdefs::Error;
 
 impl Check {
     pub(super) async fn make_plan(
         &mut self,
-        api: &dyn Api,
+        api: &ApiClient,
         app: &str,
         choices: Choices,
     ) -> Result<(), Error> {
         self.cluster.add_external_configs(api, &self.wanted).await?;
         let conflicts = conflicts::conflicts(app, &self.source.file, &self.wanted, &self.cluster);
         self.problems.extend(conflicts);
-        let registries = if has_error(&self.problems) {
-            &EmptyCluster
-        } else {
-            api
-        };
+        let empty = empty_cluster();
+        let registries = if has_error(&self.problems) { &empty } else { api };
         self.choose_images(registries, choices).await;
         let before = self.choose_volumes(registries, app, choices).await?;
         self.kept = kept::keep(api, app, &self.source, &self.cluster).await?;
@@ -68,7 +66,7 @@ impl Check {
         Ok(())
     }
 
-    async fn choose_images(&mut self, registries: &dyn Api, choices: Choices) {
+    async fn choose_images(&mut self, registries: &ApiClient, choices: Choices) {
         let services = &mut self.wanted.services;
         let earlier = choices
             .goes_back_to
@@ -95,7 +93,7 @@ impl Check {
     /// Adds the volumes of images, and mounts existing volumes in place of new ones. Returns the places of the app's data so far.
     async fn choose_volumes(
         &mut self,
-        registries: &dyn Api,
+        registries: &ApiClient,
         app: &str,
         choices: Choices,
     ) -> Result<Places, Error> {

@@ -4,10 +4,11 @@
 
 mod catalog;
 
-use crate::api::{self, Api, text};
+use crate::api::text;
 use crate::problem::{self, Problem};
 use crate::source::{Source, Value};
 use catalog::{CATALOG, Entry};
+use client::ApiClient;
 use model::Hidden;
 use model::errdefs::Error;
 use rand::RngExt as _;
@@ -108,9 +109,9 @@ impl Filled {
 ///
 /// # Errors
 /// The API's error.
-pub async fn host_name(api: &dyn Api) -> Result<String, Error> {
-    let swarm: Json = api::get(api, "/swarm").await?;
-    let nodes: Json = api::get(api, "/nodes").await?;
+pub async fn host_name(api: &ApiClient) -> Result<String, Error> {
+    let swarm: Json = api.get("/swarm").await?;
+    let nodes: Json = api.get("/nodes").await?;
     let name = match text(&swarm["Spec"]["Name"]) {
         "" | "default" => text(&nodes[0]["Description"]["Hostname"]),
         name => name,

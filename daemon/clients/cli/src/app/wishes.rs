@@ -7,9 +7,8 @@ use crate::question::confirm;
 use crate::terminal::show_progress;
 use anyhow::Context as _;
 use clap::Subcommand;
-use client::{ApiClient, explain_older_release};
-use http::Method;
-use model::{APPS_ROUTE, AppStatus, AppWish, MoveApp, Node, NodeId, OperationSpec, ProtectApp, RecoverApp};
+use client::ApiClient;
+use model::{AppStatus, MoveApp, Node, NodeId, OperationSpec, ProtectApp, RecoverApp};
 
 /// The subcommands.
 #[derive(Subcommand)]
@@ -106,8 +105,7 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
         }
         Command::Protect { app, off: true, .. } => {
             status(api, &app).await?;
-            let path = format!("{APPS_ROUTE}/{app}/{}", AppWish::Unprotect.as_str());
-            api.ask(Method::PUT, &path, None).await?;
+            api.call(model::api::unprotect_app(&app)).await?;
             println!(
                 "There are no more warnings about the protection of {app}. Its volumes stay as they are."
             );
@@ -128,10 +126,7 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
 }
 
 async fn status(api: &ApiClient, app: &str) -> anyhow::Result<AppStatus> {
-    let asked = api
-        .get::<Vec<AppStatus>>(&format!("{APPS_ROUTE}?name={app}"))
-        .await;
-    let mut found = asked.map_err(|error| explain_older_release(error, "the leader", "act on whole apps"))?;
+    let mut found = api.call(model::api::apps(Some(app))).await?;
     found
         .pop()
         .with_context(|| format!("app {app} not found: see bramble app ls"))

@@ -7,6 +7,7 @@ use anyhow::{bail, ensure};
 use clap::Args;
 use client::ApiClient;
 use model::Snapshot;
+use model::api;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use workflows::backup::Settings;
@@ -30,7 +31,7 @@ pub(super) async fn gone(api_client: &ApiClient, listing: &Listing) -> anyhow::R
     let own = listing.snapshots.iter().filter(|one| listing.is_own(one));
     let mut names: BTreeSet<&str> = own.filter_map(|one| one.volume().or(one.image())).collect();
     let (known, listed): (Value, Value) = (
-        api_client.get("/bramble/local-volumes").await?,
+        serde_json::to_value(api_client.call(api::local_volumes()).await?)?,
         api_client.get("/volumes").await?,
     );
     let volumes = [&known, &listed["Volumes"]]

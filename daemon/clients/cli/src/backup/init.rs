@@ -6,7 +6,7 @@ use crate::question;
 use anyhow::Context as _;
 use client::ApiClient;
 use model::BackupPlace;
-use model::backup_secret::FOREIGN;
+use model::settings::backup::FOREIGN;
 use serde_json::Value;
 use workflows::backup::Settings;
 use workflows::backup::repository::{open, settings_for};
@@ -49,9 +49,7 @@ pub(super) async fn init(
         .await?
         .context("wrong key for this repository; nothing was changed")?;
     let stranger = opened.of_others.as_ref().and_then(|listing| listing.stranger());
-    settings
-        .labels
-        .extend(stranger.map(|last| (FOREIGN.to_owned(), last.time.clone())));
+    FOREIGN.set(&mut settings.labels, stranger.map(|last| last.time.clone()));
     settings.store(api_client).await?;
     if let Some(listing) = &opened.of_others {
         println!(

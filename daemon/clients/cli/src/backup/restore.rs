@@ -5,11 +5,12 @@ use super::{restore_app, restore_cluster, restore_lost, snapshots};
 use crate::operation::carry_out;
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
-use client::{ApiClient, Upload};
-use model::{BACKUP_WORK_ROUTE, BackupPlace, LocalVolume, Node, OperationSpec};
+use client::ApiClient;
+use model::api;
+use model::{BackupPlace, LocalVolume, Node, OperationSpec};
 use serde_json::Value;
 use std::fs::File;
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use tokio::signal::unix::{SignalKind, signal};
 use workflows::backup::restore::{Wanted, choose, locate};
@@ -136,7 +137,7 @@ async fn run(arguments: &Restore) -> anyhow::Result<()> {
         .snapshot
         .map_or_else(|| listing.candidates(), |_| listing.snapshots.clone());
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
-    let volumes: Vec<LocalVolume> = api_client.get("/bramble/local-volumes").await?;
+    let volumes: Vec<LocalVolume> = api_client.call(api::local_volumes()).await?;
     let local = |name: &str| volumes.iter().find(|volume| volume.name == name);
     let (snapshot, copy) = choose(&wanted, &all, local(source), &nodes)?;
     warn_of_defects(snapshot, &all);
@@ -176,20 +177,11 @@ fn warn_of_defects(snapshot: &Snapshot, all: &[Snapshot]) {
 
 async fn write_file(api_client: &ApiClient, request: &Value, output: Option<&Path>) -> anyhow::Result<()> {
     let Some(output) = output else {
-        let mut out = std::io::stdout().lock();
         return api_client
-            .download(BACKUP_WORK_ROUTE, Upload::json(request), |piece| {
-                Ok(out.write_all(piece)?)
-            })
+            .download(api::backup_work(request), std::io::stdout().lock())
             .await;
     };
-    let write = async |mut file: File| {
-        api_client
-            .download(BACKUP_WORK_ROUTE, Upload::json(request), |piece| {
-                Ok(file.write_all(piece)?)
-            })
-            .await
-    };
+    let write = async |file: File| api_client.download(api::backup_work(request), file).await;
     let mut interrupt = signal(SignalKind::interrupt())?;
     write_whole(output, write, interrupt.recv()).await
 }
@@ -228,6 +220,7 @@ mod tests {
     use super::*;
     use clap::{Arg, Command};
     use std::future::{pending, ready};
+    use std::io::Write as _;
 
     #[test]
     fn the_socket_can_be_named_wherever_volumes_come_back() {

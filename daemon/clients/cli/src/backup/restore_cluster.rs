@@ -8,7 +8,8 @@ use crate::question::confirm;
 use crate::terminal::show_progress;
 use anyhow::{Context as _, bail};
 use client::ApiClient;
-use model::{OPERATIONS_ROUTE, Operation, OperationId, Snapshot};
+use model::api;
+use model::{OperationId, Snapshot};
 use std::io::IsTerminal as _;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -71,10 +72,7 @@ async fn await_restart(api_client: &ApiClient, id: &OperationId) -> anyhow::Resu
     let end = Instant::now() + RESTART_TIMEOUT;
     show_progress("the daemon is restarting");
     loop {
-        match api_client
-            .get::<Operation>(&format!("{OPERATIONS_ROUTE}/{id}"))
-            .await
-        {
+        match api_client.call(api::operation(id.as_str())).await {
             Err(_) if Instant::now() < end => sleep(CHECK_INTERVAL).await,
             known => {
                 return known

@@ -2,7 +2,7 @@
 
 use anyhow::bail;
 use client::ApiClient;
-use model::backup_secret::{FAILED, KEEP, LAST, SCHEDULE, UNFINISHED};
+use model::settings::backup::{FAILED, KEEP, LAST, SCHEDULE, UNFINISHED, daily};
 use std::path::Path;
 use workflows::backup::{Settings, schedule};
 
@@ -14,12 +14,12 @@ const MAX_LINKS: usize = 8;
 /// Schedules a daily backup in this computer's time zone, or removes the schedule.
 pub(super) async fn set(api_client: &ApiClient, time: &str, keep: Option<usize>) -> anyhow::Result<()> {
     let zone = zone(Path::new(LOCALTIME));
-    let daily = match time {
+    let time = match time {
         "off" => None,
         _ if keep == Some(0) => bail!("--keep 0 would remove all backups"),
         time => Some((time, zone.as_deref().unwrap_or("UTC"))),
     };
-    println!("{}", describe(&schedule::set(api_client, daily, keep).await?));
+    println!("{}", describe(&schedule::set(api_client, time, keep).await?));
     Ok(())
 }
 
@@ -43,30 +43,19 @@ fn describe(settings: &Settings) -> String {
 
 /// The same with the state of a place. `first` has the schedule of both.
 pub(super) fn describe_place(first: &Settings, place: &Settings) -> String {
-    let label = |name: &str| {
-        let owner = if [SCHEDULE, KEEP].contains(&name) {
-            first
-        } else {
-            place
-        };
-        owner.labels.get(name).map(String::as_str)
-    };
-    let Some(schedule) = label(SCHEDULE) else {
+    let Some(schedule) = SCHEDULE.get(&first.labels) else {
         return "no schedule (bramble backup --schedule 03:00)".to_owned();
     };
-    let mut words = schedule.split(' ');
-    let zone = words
-        .next()
-        .and_then(|zone| zone.strip_prefix("CRON_TZ="))
-        .unwrap_or("UTC");
-    let (minute, hour) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-    let mut text = format!("daily at {hour:0>2}:{minute:0>2} ({zone})");
-    if let Some(days) = label(KEEP) {
+    let mut text = match daily(&schedule) {
+        Some((time, zone)) => format!("daily at {time} ({zone})"),
+        None => format!("on the schedule {schedule}"),
+    };
+    if let Some(days) = KEEP.get(&first.labels) {
         text += &format!(", kept for {days} days");
     }
-    match (label(LAST), label(FAILED)) {
+    match (LAST.get(&place.labels), FAILED.get(&place.labels)) {
         (Some(last), Some(reason)) => text + &format!("\nThe last backup, at {last}, failed: {reason}"),
-        (Some(last), None) if label(UNFINISHED).is_some() => {
+        (Some(last), None) if UNFINISHED.is_set(&place.labels) => {
             text + &format!("\nThe backup started at {last} is under way: see bramble operation ls")
         }
         (Some(last), None) => text + &format!("; the last one was at {last}"),
@@ -81,8 +70,12 @@ mod tests {
     #[test]
     fn a_backup_that_has_not_ended_is_not_shown_as_made() {
         let mut settings = Settings::new(String::new(), String::new());
-        let schedule = (SCHEDULE, "CRON_TZ=UTC 0 3 * * *");
-        for (label, value) in [schedule, (LAST, "2026-12-01T03:00:00Z"), (UNFINISHED, "true")] {
+        let schedule = (SCHEDULE.label, "CRON_TZ=UTC 0 3 * * *");
+        for (label, value) in [
+            schedule,
+            (LAST.label, "2026-12-01T03:00:00Z"),
+            (UNFINISHED.label, "true"),
+        ] {
             settings.labels.insert(label.to_owned(), value.to_owned());
         }
         assert!(describe(&settings).contains("is under way"));

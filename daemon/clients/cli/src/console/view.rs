@@ -2,7 +2,8 @@
 
 use super::page::PagePassword;
 use client::ApiClient;
-use model::{BoardReport, CONDITIONS_ROUTE, Condition};
+use model::api;
+use model::{BoardReport, Condition};
 use nix::ifaddrs::getifaddrs;
 use std::path::Path;
 use std::time::Duration;
@@ -35,14 +36,13 @@ pub(crate) struct View {
 
 /// Asks the daemon, and looks for oneself where it does not answer.
 pub(crate) async fn look(api_client: &ApiClient, timeout: Duration) -> View {
-    let asked = tokio::time::timeout(timeout, api_client.get::<BoardReport>("/bramble/board"));
+    let asked = tokio::time::timeout(timeout, api_client.call(api::board()));
     let ssh = Path::new(KEYS).exists();
     let silence = match asked.await {
         Ok(Ok(report)) => {
-            let conditions = api_client.get::<Vec<Condition>>(CONDITIONS_ROUTE);
+            let conditions = api_client.call(api::conditions());
             let problems = match tokio::time::timeout(timeout, conditions).await {
                 Ok(Ok(conditions)) => lines(&conditions, &report),
-                // The daemon may be of an earlier release.
                 _ => report.problems.clone(),
             };
             return View {

@@ -3,13 +3,14 @@
 use super::findings::{Finding, Level};
 use super::verdicts;
 use anyhow::Context as _;
-use client::{ApiClient, explain_older_release};
+use client::ApiClient;
 use futures::future::join_all;
+use model::api;
 use model::{
-    BoardReport, CHECKUP_ROUTE, CONDITIONS_ROUTE, ClockCheckup, Condition, ConditionKind, HardwareCheckup,
-    Node, NodeState, PathTrial, Timestamp,
+    BoardReport, ClockCheckup, Condition, ConditionKind, HardwareCheckup, Node, NodeState, PathTrial,
+    Timestamp,
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -31,6 +32,9 @@ pub struct Board {
     pub is_unfit: bool,
 }
 
+/// A part of the checkup, and the name that it needs.
+type Part<'a> = (&'a str, Option<&'a str>);
+
 impl Board {
     fn new(name: String, node: Option<Node>) -> Self {
         Self {
@@ -41,14 +45,15 @@ impl Board {
         }
     }
 
-    async fn checkup(&self, api_client: &ApiClient, part: &str) -> anyhow::Result<Value> {
-        let path = match &self.node {
-            Some(node) => format!("/bramble/nodes/{}/checkup?part={part}", node.id),
-            None => format!("{CHECKUP_ROUTE}?part={part}"),
+    async fn checkup(&self, api_client: &ApiClient, (part, name): Part<'_>) -> anyhow::Result<Value> {
+        let call = match &self.node {
+            Some(node) => api::node_checkup(node.id.as_str(), part, name),
+            None => api::checkup(part, name),
         };
-        let answer = timeout(TIMEOUT, Box::pin(api_client.work(&path, &json!({})))).await;
-        let answer = answer.ok().context("no answer in time")?;
-        answer.map_err(|error| explain_older_release(error, "it", "be tried"))
+        timeout(TIMEOUT, Box::pin(api_client.work(call)))
+            .await
+            .ok()
+            .context("no answer in time")?
     }
 
     fn silence(&self, topic: &'static str, error: &anyhow::Error) -> Finding {
@@ -61,7 +66,7 @@ impl Board {
 /// # Errors
 /// If the daemon does not answer at all.
 pub async fn list(api_client: &ApiClient) -> anyhow::Result<(Vec<Board>, Vec<Finding>)> {
-    let own: BoardReport = api_client.get("/bramble/board").await?;
+    let own: BoardReport = api_client.call(api::board()).await?;
     let mut nodes: Vec<Node> = match api_client.get("/nodes").await {
         Ok(nodes) => nodes,
         Err(error) => {
@@ -106,7 +111,7 @@ pub async fn list(api_client: &ApiClient) -> anyhow::Result<(Vec<Board>, Vec<Fin
 async fn ask<'a>(
     api_client: &ApiClient,
     boards: &'a [Board],
-    part: &str,
+    part: Part<'_>,
 ) -> Vec<(&'a Board, anyhow::Result<Value>)> {
     let asked = boards.iter().filter(|board| board.hardware.is_some());
     join_all(asked.map(|board| async move { (board, board.checkup(api_client, part).await) })).await
@@ -117,7 +122,12 @@ fn parse<T: serde::de::DeserializeOwned>(answer: anyhow::Result<Value>) -> anyho
 }
 
 pub async fn try_hardware(api_client: &ApiClient, boards: &mut [Board]) -> Vec<Finding> {
-    let answers = join_all(boards.iter().map(|board| board.checkup(api_client, "hardware"))).await;
+    let answers = join_all(
+        boards
+            .iter()
+            .map(|board| board.checkup(api_client, ("hardware", None))),
+    )
+    .await;
     let mut found = Vec::new();
     for (board, answer) in boards.iter_mut().zip(answers) {
         match parse(answer) {
@@ -137,7 +147,7 @@ pub async fn try_hardware(api_client: &ApiClient, boards: &mut [Board]) -> Vec<F
 
 pub async fn compare_clocks(api_client: &ApiClient, boards: &[Board]) -> Vec<Finding> {
     let began = Instant::now();
-    let answers = ask(api_client, boards, "clock").await;
+    let answers = ask(api_client, boards, ("clock", None)).await;
     let (mut clocks, mut found) = (Vec::new(), Vec::new());
     for (board, answer) in answers {
         match parse::<ClockCheckup>(answer) {
@@ -151,7 +161,7 @@ pub async fn compare_clocks(api_client: &ApiClient, boards: &[Board]) -> Vec<Fin
 
 pub async fn try_paths(api_client: &ApiClient, boards: &[Board]) -> Vec<Finding> {
     let mut found = Vec::new();
-    for (board, answer) in ask(api_client, boards, "paths").await {
+    for (board, answer) in ask(api_client, boards, ("paths", None)).await {
         match parse::<Vec<PathTrial>>(answer) {
             Ok(paths) => found.extend(verdicts::paths(&board.name, &paths)),
             Err(error) => found.push(board.silence("path", &error)),
@@ -161,8 +171,7 @@ pub async fn try_paths(api_client: &ApiClient, boards: &[Board]) -> Vec<Finding>
 }
 
 pub async fn try_registry(api_client: &ApiClient, boards: &[Board], image: &str) -> Vec<Finding> {
-    let name: String = form_urlencoded::byte_serialize(image.as_bytes()).collect();
-    let answers = ask(api_client, boards, &format!("image&name={name}")).await;
+    let answers = ask(api_client, boards, ("image", Some(image))).await;
     let verdict = |(board, answer): (&Board, anyhow::Result<Value>)| {
         verdicts::registry(&board.name, image, answer.err())
     };
@@ -177,7 +186,7 @@ async fn settled_conditions(api_client: &ApiClient) -> anyhow::Result<Vec<Condit
     };
     let deadline = Instant::now() + SETTLING;
     loop {
-        let conditions: Vec<Condition> = api_client.get(CONDITIONS_ROUTE).await?;
+        let conditions: Vec<Condition> = api_client.call(api::conditions()).await?;
         if !conditions.iter().any(may_pass) || Instant::now() >= deadline {
             return Ok(conditions);
         }

@@ -75,7 +75,7 @@ async fn remove_next(api_client: &ApiClient, run: &RunName) -> anyhow::Result<bo
                 _ => format!("{route}/{name}"),
             };
             match api_client.ask(Method::DELETE, &path, None).await {
-                Err(error) if !client::is_missing(&error) => return Err(error),
+                Err(error) if !client::is_missing(&error) => return Err(error.into()),
                 _ => {}
             }
         }

@@ -6,7 +6,8 @@
 use super::boards::Board;
 use super::findings::Findings;
 use client::ApiClient;
-use model::{HISTORY_ROUTE, HistoryPage, Timestamp};
+use model::Timestamp;
+use model::api;
 
 const HEAD: &str = "\
 Report of bramble doctor
@@ -27,10 +28,10 @@ pub async fn compose(api_client: &ApiClient, boards: &[Board], findings: &Findin
     )];
     lines.extend(findings.lines());
     lines.push(findings.summary());
-    for (title, query) in [("History", "limit=300"), ("Last starts", "logs=1&limit=6")] {
+    for (title, logs, limit) in [("History", false, 300), ("Last starts", true, 6)] {
         lines.push(format!("\n== {title}"));
         match api_client
-            .get::<HistoryPage>(&format!("{HISTORY_ROUTE}?{query}"))
+            .call(api::history(None, None, None, None, logs, Some(limit)))
             .await
         {
             Ok(page) => lines.extend(

@@ -10,6 +10,7 @@ use anyhow::Context as _;
 use client::{ApiClient, Upload};
 use futures::future::join_all;
 use http::Method;
+use model::api;
 use model::{Availability, Node, Task};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -86,7 +87,11 @@ async fn import_image(api_client: &ApiClient, run: &RunName, architecture: &str)
         format!("/images/create?fromSrc=-&repo={run}&tag={architecture}&platform=linux/{architecture}");
     let mut answer = Value::Null;
     let on_line = |line: &[u8]| answer = serde_json::from_slice(line).unwrap_or_default();
-    let importing = api_client.post(&path, Upload::bytes(archive.into_inner()?), on_line);
+    let importing = api_client.upload(
+        api::Call::<()>::new("POST", path),
+        Upload::bytes(archive.into_inner()?),
+        on_line,
+    );
     let imported = tokio::time::timeout(TRAFFIC_TIMEOUT, importing).await;
     imported.ok().context("importing an image took too long")??;
     let id = answer["status"].as_str().map(str::to_owned);

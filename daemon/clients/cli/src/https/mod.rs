@@ -7,12 +7,11 @@ use crate::question::confirm;
 use crate::terminal::show_progress;
 use anyhow::{Context as _, bail, ensure};
 use clap::Subcommand;
-use client::{ApiClient, explain_older_release};
-use http::Method;
+use client::ApiClient;
+use model::api;
 use model::first_names;
-use model::https::{CertificateStatus, HTTPS_ROUTE, HttpsStatus, Source};
+use model::https::{CertificateStatus, HttpsStatus, Source};
 use model::route::covers;
-use serde_json::Value;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -76,25 +75,18 @@ pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> any
     match command {
         None => print!("{}", report::status(&status(api_client).await?)),
         Some(Command::Acme(asked)) => {
-            let settings = serde_json::to_value(asked.settings()?)?;
-            change(api_client, Method::PUT, "acme", Some(settings)).await?;
+            api_client.call(api::set_acme(&asked.settings()?)).await?;
             if !asked.detach {
                 follow(api_client, &|one| one.source != Some(Source::Local), true).await?;
             }
         }
         Some(Command::Off) => {
-            change(api_client, Method::DELETE, "acme", None).await?;
+            api_client.call(api::stop_acme()).await?;
             println!("ACME is off. Its certificates are served until they expire.");
         }
         Some(Command::Renew { name, detach }) => {
             let name = full_name(&name)?;
-            change(
-                api_client,
-                Method::POST,
-                &format!("certificates/{name}/renew"),
-                None,
-            )
-            .await?;
+            api_client.call(api::renew_certificate(&name)).await?;
             if !detach {
                 follow(api_client, &|one| covers(&one.name, &name), false).await?;
             }
@@ -103,7 +95,7 @@ pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> any
             if !yes {
                 confirm("Every device will warn until it has the new authority. Continue?")?;
             }
-            change(api_client, Method::POST, "authority/replace", None).await?;
+            api_client.call(api::replace_authority()).await?;
             follow(api_client, &|one| one.source == Some(Source::Local), false).await?;
         }
         Some(Command::Authority { .. }) => {
@@ -130,24 +122,8 @@ fn full_name(name: &str) -> anyhow::Result<String> {
     })
 }
 
-fn explain(error: anyhow::Error) -> anyhow::Error {
-    explain_older_release(error, "this board or the leader", "obtain certificates")
-}
-
 async fn status(api_client: &ApiClient) -> anyhow::Result<HttpsStatus> {
-    api_client.get(HTTPS_ROUTE).await.map_err(explain)
-}
-
-async fn change(
-    api_client: &ApiClient,
-    method: Method,
-    path: &str,
-    body: Option<Value>,
-) -> anyhow::Result<()> {
-    let asked = api_client
-        .ask(method, &format!("{HTTPS_ROUTE}/{path}"), body)
-        .await;
-    asked.map(drop).map_err(explain)
+    Ok(api_client.call(api::https()).await?)
 }
 
 /// Waits until the chosen certificates are issued, and fails with the reasons of those that are not.

@@ -5,9 +5,9 @@ use crate::question::confirm;
 use crate::terminal::show_progress;
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use client::change;
-use client::{ApiClient, explain_older_release};
+use client::ApiClient;
 use http::Method;
+use model::api;
 use model::{KeyStatus, NodeKeyStatus, NodeRole, NodeSpec};
 use serde_json::Value;
 use std::time::Duration;
@@ -59,7 +59,7 @@ pub struct LockOut {
 
 pub(super) async fn join_key(api_client: &ApiClient, asked: &JoinKey) -> anyhow::Result<()> {
     let keys = match asked.rotate {
-        true => ask(api_client, Method::POST, "/bramble/keys/rotate").await?,
+        true => api_client.call(api::rotate_keys(false)).await?,
         false => status(api_client).await?,
     };
     if asked.quiet {
@@ -98,7 +98,7 @@ pub(super) async fn lock_out(api_client: &ApiClient, asked: &LockOut) -> anyhow:
         removed.with_context(|| format!("removing {} failed, and no key was replaced", node.hostname))?;
         println!("Removed {}.", node.hostname);
     }
-    let keys = ask(api_client, Method::POST, "/bramble/keys/rotate?all=1").await;
+    let keys = api_client.call(api::rotate_keys(true)).await;
     let keys =
         keys.context("replacing the keys failed: run bramble swarm lock-out again, without a board")?;
     println!(
@@ -110,13 +110,8 @@ pub(super) async fn lock_out(api_client: &ApiClient, asked: &LockOut) -> anyhow:
     Ok(())
 }
 
-async fn ask(api_client: &ApiClient, method: Method, path: &str) -> anyhow::Result<KeyStatus> {
-    let answer = api_client.json(method, path, None).await;
-    answer.map_err(|error| explain_older_release(error, "a manager", "replace keys"))
-}
-
 async fn status(api_client: &ApiClient) -> anyhow::Result<KeyStatus> {
-    ask(api_client, Method::GET, "/bramble/keys").await
+    Ok(api_client.call(api::keys()).await?)
 }
 
 /// The nodes that the user named, provided that the other nodes can rotate keys without them. `own`: the node that serves the request.
@@ -167,10 +162,9 @@ fn lost_nodes<'a>(
 async fn remove(api_client: &ApiClient, node: &NodeKeyStatus) -> anyhow::Result<()> {
     let (path, until) = (format!("/nodes/{}", node.id), Instant::now() + TIMEOUT);
     if node.is_manager {
-        change(api_client, &path, |spec: &mut NodeSpec| {
-            spec.role = NodeRole::Worker
-        })
-        .await?;
+        api_client
+            .change(&path, |spec: &mut NodeSpec| spec.role = NodeRole::Worker)
+            .await?;
     }
     let is_in_quorum = |now: &NodeKeyStatus| now.id == node.id && now.is_manager;
     while status(api_client).await?.nodes.iter().any(is_in_quorum) {

@@ -8,7 +8,7 @@ use client::Host;
 use model::AppUpdateMode;
 use show::ShowUpdate;
 use std::path::PathBuf;
-use workflows::update::{Options, Rollout, Source, latest_release, release_policy, set_release_policy};
+use workflows::update::{Options, Rollout, Source, latest_release, release_policy};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -126,15 +126,15 @@ pub(crate) async fn run(arguments: &Update) -> anyhow::Result<()> {
 
 async fn set_policy(api_client: &ApiClient, arguments: &Update) -> anyhow::Result<()> {
     let given = [
-        (model::RELEASES_MODE, &arguments.releases),
-        (model::RELEASES_WINDOW, &arguments.window),
-        (model::RELEASES_URL, &arguments.releases_url),
+        (model::settings::RELEASES.label, &arguments.releases),
+        (model::settings::RELEASES_WINDOW.label, &arguments.window),
+        (model::settings::RELEASES_URL.label, &arguments.releases_url),
     ];
     let labels: Vec<(&str, &str)> = given
         .iter()
         .filter_map(|(name, value)| Some((*name, value.as_deref()?)))
         .collect();
-    set_release_policy(api_client, &labels).await?;
+    crate::swarm::settings::set(api_client, &labels).await?;
     let policy = release_policy(api_client).await?;
     match (policy.mode, &policy.url) {
         (AppUpdateMode::Off, _) => println!("The cluster does not look for new releases."),

@@ -3,7 +3,7 @@
 use crate::question::confirm;
 use clap::Args;
 use client::ApiClient;
-use http::Method;
+use model::api;
 use workflows::volume::outdated_consequence;
 
 pub(super) const EXAMPLES: &str = "\
@@ -37,8 +37,7 @@ pub(super) async fn run(api_client: &ApiClient, asked: &AcceptOutdated) -> anyho
     if !yes {
         confirm(&format!("Continue with the copy on {board}?"))?;
     }
-    let path = format!("/bramble/volumes/{name}/accept-outdated?board={board}");
-    api_client.ask(Method::POST, &path, None).await?;
+    api_client.call(api::accept_outdated(name, board)).await?;
     println!("Volume {name} will be opened on {board} as soon as a container uses it.");
     Ok(())
 }

@@ -2,9 +2,9 @@
 
 use super::board;
 use clap::Args;
-use client::{ApiClient, explain_older_release};
-use http::Method;
+use client::ApiClient;
 use model::Node;
+use model::api;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -34,13 +34,7 @@ pub struct StartEmpty {
 pub(super) async fn use_copy(api_client: &ApiClient, asked: &Use) -> anyhow::Result<()> {
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let (name, node) = (&asked.name, board(&nodes, &asked.board)?);
-    ask(
-        api_client,
-        Method::PUT,
-        "use",
-        &[("name", name), ("node", node.id.as_str())],
-    )
-    .await?;
+    api_client.call(api::use_copy(name, node.id.as_str())).await?;
     println!(
         "{name}: now using the copy on {}; its services move there",
         node.description.hostname
@@ -52,27 +46,10 @@ pub(super) async fn start_empty(
     api_client: &ApiClient,
     StartEmpty { name }: &StartEmpty,
 ) -> anyhow::Result<()> {
-    ask(api_client, Method::POST, "start-empty", &[("name", name)]).await?;
+    api_client.call(api::start_empty(name)).await?;
     println!(
         "{name}: its services start without its data. If the board returns, the data is kept; to use it \
          again: bramble volume use {name} BOARD"
     );
     Ok(())
-}
-
-async fn ask(
-    api_client: &ApiClient,
-    method: Method,
-    verb: &str,
-    query: &[(&str, &str)],
-) -> anyhow::Result<()> {
-    let query = form_urlencoded::Serializer::new(String::new())
-        .extend_pairs(query)
-        .finish();
-    let asked = api_client
-        .ask(method, &format!("/bramble/local-volumes/{verb}?{query}"), None)
-        .await;
-    asked
-        .map(drop)
-        .map_err(|error| explain_older_release(error, "the leader", "place tasks by their volumes"))
 }

@@ -134,7 +134,7 @@ async fn find(
 }
 
 pub(crate) async fn show(api_client: &ApiClient, name: &str) -> anyhow::Result<Volume> {
-    api_client.get(&format!("/volumes/{name}")).await
+    Ok(api_client.get(&format!("/volumes/{name}")).await?)
 }
 
 /// The error for a volume that a board does not have. `named`: the volume that has the name in the cluster.

@@ -2,12 +2,13 @@
 
 use super::Context;
 use crate::form::{Fields, Reply};
-use crate::place::escape;
 use crate::refusal::{Refusal, at, mistake};
-use axum::http::Method;
-use httpd::Engine;
+use client::ApiClient;
 use model::AccessRole;
-use model::alert::{ALERTS_ROUTE, ChatService, PING, TestResult, check_name};
+use model::Hidden;
+use model::alert::AlertPing;
+use model::alert::{ChatService, PING, check_name};
+use model::api;
 use model::errdefs::Error;
 use serde_json::json;
 
@@ -18,21 +19,29 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     context.require(AccessRole::Admin)?;
     let (engine, name) = (&context.engine, form.required("name")?);
     check_name(name).map_err(Error::Invalid).map_err(at("name"))?;
-    let path = match name {
-        PING => format!("{ALERTS_ROUTE}/{PING}"),
-        _ => format!("{ALERTS_ROUTE}/targets/{name}"),
-    };
     let chat = |service: ChatService| -> Result<_, Refusal> {
         let target = service.target(form.required("url")?, form.optional("secret").as_deref());
-        Ok(json!(target.map_err(Error::Invalid).map_err(at("url"))?))
+        Ok(api::set_alert_target(
+            name,
+            &target.map_err(Error::Invalid).map_err(at("url"))?,
+        ))
     };
-    let settings = match form.act() {
+    let call = match form.act() {
         "test" => return Ok(test(engine, name).await?),
         "remove" => {
-            engine.ask(Method::DELETE, &path, None).await?;
+            let call = if name == PING {
+                api::stop_ping()
+            } else {
+                api::remove_alert_target(name)
+            };
+            engine.call(call).await?;
             return Ok(format!("{name} is removed.").into());
         }
-        "ping" => json!({ "URL": form.required("url")?, "IntervalSeconds": PING_INTERVAL }),
+        "ping" => api::set_ping(&AlertPing {
+            url: Hidden::new(form.required("url")?.to_owned()),
+            interval_seconds: PING_INTERVAL,
+            root: None,
+        }),
         "discord" => chat(ChatService::Discord)?,
         "slack" => chat(ChatService::Slack)?,
         "telegram" => chat(ChatService::Telegram)?,
@@ -47,11 +56,12 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
                 form.optional("user"),
                 Some(form.raw("secret")).filter(|text| !text.is_empty()),
             );
-            json!({ "Kind": kind, "URL": form.required("url")?, "User": user, "Secret": secret, "To": to })
+            let target = json!({ "Kind": kind, "URL": form.required("url")?, "User": user, "Secret": secret, "To": to });
+            api::set_alert_target(name, &model::json::from_value(&target).map_err(Error::internal)?)
         }
         _ => return Err(form.unknown().into()),
     };
-    let saved = engine.ask(Method::PUT, &path, Some(settings)).await;
+    let saved = engine.call(call).await;
     saved.map_err(|error| mistake(error, Some("url")))?;
     let failed = |error| {
         at("url")(Error::Invalid(format!(
@@ -61,10 +71,8 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     test(engine, name).await.map_err(failed)
 }
 
-async fn test(engine: &Engine, name: &str) -> Result<Reply, Error> {
-    let path = format!("{ALERTS_ROUTE}/targets/{}/test", escape(name));
-    let answer = engine.ask(Method::POST, &path, None).await?;
-    let results: Vec<TestResult> = serde_json::from_slice(&answer).map_err(Error::internal)?;
+async fn test(engine: &ApiClient, name: &str) -> Result<Reply, Error> {
+    let results = engine.call(api::test_alert_target(name)).await?;
     match results.into_iter().find_map(|result| result.error) {
         Some(error) => Err(Error::Conflict(format!("The test failed: {error}"))),
         None => Ok(format!("A test was sent to {name}, and its server took it.").into()),

@@ -1,6 +1,6 @@
 //! Actions on a whole app.
 
-use super::{AppsApi, Context, operation, storage};
+use super::{Context, operation, storage};
 use crate::form::{Fields, Reply};
 use crate::refusal::{Refusal, mistake};
 use model::errdefs::Error;
@@ -8,7 +8,7 @@ use model::{AccessRole, MoveApp, OperationSpec, ProtectApp, RecoverApp};
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;
-    let (api, name) = (AppsApi(context.engine.clone()), form.required("name")?);
+    let (api, name) = (context.engine.clone(), form.required("name")?);
     let is_running = match form.act() {
         "start" => true,
         "stop" => false,

@@ -5,10 +5,10 @@ use crate::form::{Fields, Reply};
 use crate::html;
 use crate::place::link;
 use crate::refusal::{Refusal, at, mistake, of_workflow};
-use axum::http::Method;
 use client::ApiClient;
+use model::api;
 use model::errdefs::Error;
-use model::{BACKUP_WORK_ROUTE, Backup, BackupPlace, OperationSpec, Rehearse};
+use model::{Backup, BackupPlace, OperationSpec, Rehearse};
 use serde_json::{Value, json};
 use workflows::backup::fire::{self, Choice};
 use workflows::backup::restore::{self, Wanted};
@@ -18,7 +18,8 @@ use workflows::backup::{Settings, key, repository, schedule, snapshots};
 pub(crate) const USUAL_TIME: &str = "03:00";
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
-    let client = &context.admin_client()?;
+    context.require(model::AccessRole::Admin)?;
+    let client = &context.engine;
     let spec = match form.act() {
         "set-up" | "introduce" | "share" => return Box::pin(set_up(client, form)).await,
         "restore-cluster" => return Box::pin(restore_cluster(client, form)).await,
@@ -42,12 +43,9 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
             let (snapshot, path) = ((form.text("snapshot"), form.text("volume")), form.raw("path"));
             let settings = Settings::read(client).await.map_err(of_workflow)?;
             let request = snapshots::read_request(&settings, "file", snapshot, path);
-            let file = context
-                .engine
-                .open(Method::POST, BACKUP_WORK_ROUTE, Some(request))
-                .await?;
+            let file = client.open(api::backup_work(&request)).await?;
             let name = path.rsplit('/').next().unwrap_or(path);
-            return Ok(Reply::File(name.to_owned(), file.into_body()));
+            return Ok(Reply::File(name.to_owned(), file));
         }
         "run" => return Box::pin(back_up(context, client, form)).await,
         "check" => OperationSpec::CheckBackups,

@@ -2,26 +2,24 @@
 
 use super::{Context, new_board, path};
 use crate::form::{Fields, Reply};
-use crate::object::change;
 use crate::place::link;
 use crate::refusal::Refusal;
 use crate::removal;
-use axum::http::Method;
-use httpd::Engine;
+use client::ApiClient;
+use model::api;
 use model::errdefs::Error;
-use model::{Availability, NodeSpec, TAKEOVER_ROUTE};
+use model::{Availability, NodeSpec};
 
 pub(super) async fn on_board(context: &Context, id: &str, form: &Fields) -> Result<Reply, Refusal> {
     let (engine, path) = (&context.engine, path("nodes", id)?);
     let message = match form.act() {
-        act @ ("blink" | "restart") => {
-            engine
-                .ask(Method::POST, &format!("/bramble{path}/{act}"), None)
-                .await?;
-            match act {
-                "blink" => "Its light blinks for 30 seconds.",
-                _ => "The board is restarting. Meanwhile, its services run on other boards if possible.",
-            }
+        "blink" => {
+            engine.call(api::blink(id)).await?;
+            "Its light blinks for 30 seconds."
+        }
+        "restart" => {
+            engine.call(api::restart(id)).await?;
+            "The board is restarting. Meanwhile, its services run on other boards if possible."
         }
         "remove" => return Ok(Reply::Go(removal::board(engine, &path).await?, link(&["boards"]))),
         "drain" => {
@@ -37,20 +35,20 @@ pub(super) async fn on_board(context: &Context, id: &str, form: &Fields) -> Resu
     Ok(message.into())
 }
 
-async fn set_availability(engine: &Engine, path: &str, availability: Availability) -> Result<(), Error> {
-    let set = |spec: &mut NodeSpec| {
-        spec.availability = availability;
-        Ok(())
-    };
-    change(engine, path, set).await.map(drop)
+async fn set_availability(engine: &ApiClient, path: &str, availability: Availability) -> Result<(), Error> {
+    engine
+        .change(path, |spec: &mut NodeSpec| spec.availability = availability)
+        .await
 }
 
 pub(super) async fn on_cluster(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     match form.act() {
         "join-key" | "card" => new_board::download(context, form).await,
         "take-over" => {
-            let path = format!("{TAKEOVER_ROUTE}?accept-outdated={}", form.is_set("outdated"));
-            context.engine.ask(Method::POST, &path, None).await?;
+            context
+                .engine
+                .call(api::take_over(false, form.is_set("outdated")))
+                .await?;
             Ok(Reply::Go(
                 "This board manages the cluster now.".to_owned(),
                 link(&["boards"]),

@@ -6,9 +6,7 @@ use crate::html;
 use crate::place::link;
 use crate::refusal::Refusal;
 use apps::{Action, Check, Choices, Content, File, Kind, Source, Value, ready};
-use axum::http::Method;
-use bytes::Bytes;
-use httpd::Engine;
+use client::ApiClient;
 use model::errdefs::Error;
 use model::{AccessRole, Hidden};
 use model::{Backup, OperationSpec, Timestamp};
@@ -38,28 +36,13 @@ pub(crate) const UPGRADE: &str = "upgrade";
 /// The age up to which a backup counts as made for that step.
 const FRESH_BACKUP: Duration = Duration::from_secs(3600);
 
-/// The Engine API, with the user's role.
-pub(crate) struct AppsApi(pub Engine);
-
-#[async_trait::async_trait]
-impl apps::Api for AppsApi {
-    async fn call(
-        &self,
-        method: Method,
-        path: &str,
-        body: Option<serde_json::Value>,
-    ) -> Result<Bytes, Error> {
-        self.0.ask(method, path, body).await
-    }
-}
-
 /// Shows the plan of a file or a ready app, or applies it if the action is `start`.
 pub(super) async fn submit(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;
     if form.below("").nth(MAX_FIELDS).is_some() {
         return Err(Error::invalid("The form has more variables and files than an app can have.").into());
     }
-    let api = AppsApi(context.engine.clone());
+    let api = context.engine.clone();
     if let Some(ready) = ready::find(form.text("ready")) {
         return match form.is_set(UPGRADE) {
             true => Box::pin(upgrade(context, &api, &ready, form)).await,
@@ -114,7 +97,7 @@ fn is_agreed(check: &Check, form: &Fields) -> bool {
 }
 
 /// The source of an app's newest version.
-async fn current(api: &AppsApi, name: &str) -> Result<Option<Source>, Error> {
+async fn current(api: &ApiClient, name: &str) -> Result<Option<Source>, Error> {
     let newest = apps::versions(api, name).await?.into_iter().next();
     Ok(newest.map(|version| version.source))
 }
@@ -122,7 +105,7 @@ async fn current(api: &AppsApi, name: &str) -> Result<Option<Source>, Error> {
 /// Removes an app, or forgets the files of a removed app.
 pub(super) async fn remove(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;
-    let (api, name) = (AppsApi(context.engine.clone()), form.required("name")?);
+    let (api, name) = (context.engine.clone(), form.required("name")?);
     match form.act() {
         "remove" => {
             let message = match &apps::remove(&api, name).await?[..] {
@@ -186,7 +169,7 @@ fn edit(source: &mut Source, form: &Fields) {
 
 async fn install(
     context: &Context,
-    api: &AppsApi,
+    api: &ApiClient,
     ready: &ready::Ready,
     form: &Fields,
 ) -> Result<Reply, Refusal> {
@@ -220,7 +203,7 @@ async fn install(
 /// Shows the plan for the catalog's file, starts the backup before it, or applies it.
 async fn upgrade(
     context: &Context,
-    api: &AppsApi,
+    api: &ApiClient,
     ready: &ready::Ready,
     form: &Fields,
 ) -> Result<Reply, Refusal> {

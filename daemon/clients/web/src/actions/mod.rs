@@ -11,16 +11,12 @@ mod service;
 pub(crate) mod settings;
 mod storage;
 
-pub(crate) use compose::AppsApi;
-
 use crate::form::{Fields, Reply};
 use crate::page::Page;
 use crate::refusal::Refusal;
 use client::ApiClient;
-use httpd::Engine;
 use model::AccessRole;
 use model::errdefs::Error;
-use std::path::Path;
 use std::sync::Arc;
 
 /// The user of an action.
@@ -28,7 +24,7 @@ pub(crate) struct Context {
     pub page: Arc<Page>,
     role: AccessRole,
     /// The Engine API, with that role.
-    engine: Engine,
+    engine: ApiClient,
 }
 
 impl Context {
@@ -40,10 +36,6 @@ impl Context {
     fn require(&self, least: AccessRole) -> Result<(), Error> {
         require(self.role, least)
     }
-
-    fn admin_client(&self) -> Result<ApiClient, Error> {
-        admin_client(self.role, &self.page.socket)
-    }
 }
 
 fn require(role: AccessRole, least: AccessRole) -> Result<(), Error> {
@@ -53,12 +45,6 @@ fn require(role: AccessRole, least: AccessRole) -> Result<(), Error> {
             "This needs the role {least}; you have the role {role}."
         ))),
     }
-}
-
-/// A client for [`workflows`]. The socket has admin rights, so the role is checked here.
-pub(crate) fn admin_client(role: AccessRole, socket: &Path) -> Result<ApiClient, Error> {
-    require(role, AccessRole::Admin)?;
-    Ok(ApiClient::new(socket.to_owned()))
 }
 
 /// An object's path in the Engine API, built from untrusted parts.

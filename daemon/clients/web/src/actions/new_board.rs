@@ -4,6 +4,7 @@ use super::Context;
 use crate::form::{Fields, Reply};
 use crate::refusal::{Refusal, at};
 use card::{Card, Wifi};
+use model::api;
 use model::errdefs::Error;
 use model::{Hidden, KeyStatus, Node};
 
@@ -12,7 +13,7 @@ const FIELDS: [&str; 5] = ["hostname", "ssh-keys", "ssid", "passphrase", "countr
 
 /// The join key by itself, or `bramble.toml` with it.
 pub(super) async fn download(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
-    let keys: KeyStatus = context.engine.get("/bramble/keys").await?;
+    let keys: KeyStatus = context.engine.call(api::keys()).await?;
     let missing = "This cluster was founded by hand, and has no join key: use docker swarm join-token.";
     let key = keys.join_key.ok_or_else(|| Error::Conflict(missing.to_owned()))?;
     if form.act() == "join-key" {

@@ -2,23 +2,18 @@
 
 use super::{Context, path};
 use crate::form::{Fields, Reply};
-use crate::object::to_json;
 use crate::place::link;
 use crate::refusal::Refusal;
-use axum::http::Method;
+use model::api;
 use model::errdefs::Error;
-use model::{
-    AccessRole, IMAGE_UPDATES_ROUTE, ImageUpdateStatus, OPERATIONS_ROUTE, OperationId, OperationSpec,
-    RestoreApp, UpdateApp,
-};
+use model::{AccessRole, ImageUpdateStatus, OperationId, OperationSpec, RestoreApp, UpdateApp};
 
 /// Starts an operation, and leads to its progress.
 pub(super) async fn start(context: &Context, spec: OperationSpec) -> Result<Reply, Error> {
     let id = OperationId::generate(&mut rand::rng());
-    let path = format!("{OPERATIONS_ROUTE}/{id}");
     context
         .engine
-        .ask(Method::PUT, &path, Some(to_json(&spec)?))
+        .call(api::start_operation(id.as_str(), &spec))
         .await?;
     let message = "Started. The cluster carries on if you leave this page.";
     Ok(Reply::Go(
@@ -31,8 +26,8 @@ pub(super) async fn cancel(context: &Context, id: &str, form: &Fields) -> Result
     if form.act() != "cancel" {
         return Err(form.unknown().into());
     }
-    let path = format!("/bramble{}/cancel", path("operations", id)?);
-    context.engine.ask(Method::PUT, &path, None).await?;
+    path("operations", id)?;
+    context.engine.call(api::cancel_operation(id)).await?;
     Ok("The operation is being cancelled.".into())
 }
 
@@ -40,7 +35,7 @@ pub(super) async fn cancel(context: &Context, id: &str, form: &Fields) -> Result
 pub(super) async fn on_update(context: &Context, id: &str, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Admin)?;
     path("services", id)?;
-    let (engine, path) = (&context.engine, format!("{IMAGE_UPDATES_ROUTE}/{id}"));
+    let engine = &context.engine;
     let (service, digest) = (id.into(), form.text("digest").to_owned());
     let spec = match form.act() {
         "install" => OperationSpec::UpdateApp(UpdateApp {
@@ -49,7 +44,7 @@ pub(super) async fn on_update(context: &Context, id: &str, form: &Fields) -> Res
             is_of_whole_app: true,
         }),
         "restore" => {
-            let app: ImageUpdateStatus = engine.get(&path).await?;
+            let app: ImageUpdateStatus = engine.call(api::image_update(id)).await?;
             let volumes = app
                 .updates
                 .failure
@@ -63,7 +58,7 @@ pub(super) async fn on_update(context: &Context, id: &str, form: &Fields) -> Res
             })
         }
         "dismiss" => {
-            engine.ask(Method::PUT, &format!("{path}/dismiss"), None).await?;
+            engine.call(api::dismiss_update(id)).await?;
             return Ok("The app keeps its data.".into());
         }
         _ => return Err(form.unknown().into()),

@@ -3,12 +3,12 @@
 use super::{Context, path};
 use crate::form::{Fields, Reply};
 use crate::image::{self, Image};
-use crate::object::{Object, change, to_json};
 use crate::place::link;
 use crate::refusal::{Refusal, at, mistake};
 use crate::{recreate, start};
 use axum::http::Method;
-use httpd::Engine;
+use client::ApiClient;
+use client::Object;
 use model::errdefs::Error;
 use model::{Service, ServiceSpec, UPDATE_LABEL};
 use spec::ROUTE_LABEL;
@@ -102,14 +102,14 @@ pub(super) async fn on_service(context: &Context, id: &str, form: &Fields) -> Re
     Ok(done.map_err(|error| mistake(error, field(form)))?.into())
 }
 
-async fn roll_back(engine: &Engine, path: &str) -> Result<String, Error> {
+async fn roll_back(engine: &ApiClient, path: &str) -> Result<String, Error> {
     let service: Object<ServiceSpec> = engine.get(path).await?;
     let path = format!(
         "{path}/update?rollback=previous&version={}",
         service.version.index
     );
     engine
-        .ask(Method::POST, &path, Some(to_json(&service.spec)?))
+        .ask(Method::POST, &path, Some(serde_json::json!(service.spec)))
         .await?;
     Ok(format!(
         "{} is rolling back to its previous configuration.",
@@ -118,7 +118,7 @@ async fn roll_back(engine: &Engine, path: &str) -> Result<String, Error> {
 }
 
 /// Refuses a second writer of a volume. A stopped service may get back the replicas that it had.
-async fn scale(engine: &Engine, path: &str, wanted: &SpecChange) -> Result<String, Error> {
+async fn scale(engine: &ApiClient, path: &str, wanted: &SpecChange) -> Result<String, Error> {
     let Service {
         mut spec,
         previous_spec,
@@ -134,7 +134,7 @@ async fn scale(engine: &Engine, path: &str, wanted: &SpecChange) -> Result<Strin
     }
 }
 
-async fn set_image(engine: &Engine, path: &str, name: &str) -> Result<String, Error> {
+async fn set_image(engine: &ApiClient, path: &str, name: &str) -> Result<String, Error> {
     let image = image::find(engine, name).await?;
     let service: Service = engine.get(path).await?;
     let known = service.spec.image();
@@ -145,8 +145,8 @@ async fn set_image(engine: &Engine, path: &str, name: &str) -> Result<String, Er
     }
 }
 
-async fn change_service(engine: &Engine, path: &str, wanted: &SpecChange) -> Result<String, Error> {
-    let spec = Box::pin(change(engine, path, |spec: &mut ServiceSpec| wanted.apply(spec))).await?;
+async fn change_service(engine: &ApiClient, path: &str, wanted: &SpecChange) -> Result<String, Error> {
+    let spec = Box::pin(engine.try_change(path, |spec: &mut ServiceSpec| wanted.apply(spec))).await?;
     Ok(wanted.done(&spec.name))
 }
 

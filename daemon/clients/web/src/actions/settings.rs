@@ -6,16 +6,14 @@ use crate::place::escape;
 use crate::refusal::{Refusal, at, mistake, of_workflow};
 use axum::http::Method;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use httpd::Engine;
+use client::ApiClient;
 use model::AccessRole;
+use model::api;
 use model::errdefs::Error;
-use model::https::HTTPS_ROUTE;
-use model::registry_login::secret_name;
+use model::errdefs::Reason;
+use model::settings::login::RegistryLogin;
 use serde_json::{Value, json};
 use workflows::context::{Wanted, file_name, issue};
-
-/// The label of a login's secret that names its registry.
-pub(crate) const REGISTRY_LABEL: &str = "bramble.registry";
 
 pub(super) async fn on_secrets(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;
@@ -25,7 +23,8 @@ pub(super) async fn on_secrets(context: &Context, form: &Fields) -> Result<Reply
             let name = form.required("name")?;
             form.required("value")?;
             // Browsers send the ends of lines as CRLF.
-            let created = create(engine, name, &form.raw("value").replace("\r\n", "\n"), json!({})).await;
+            let data = BASE64_STANDARD.encode(form.raw("value").replace("\r\n", "\n"));
+            let created = create(engine, json!({ "Name": name, "Labels": {}, "Data": data })).await;
             created.map_err(|error| match error.status() {
                 400 | 409 => at("name")(error),
                 _ => error.into(),
@@ -42,15 +41,14 @@ pub(super) async fn on_secrets(context: &Context, form: &Fields) -> Result<Reply
     }
 }
 
-async fn create(engine: &Engine, name: &str, value: &str, labels: Value) -> Result<(), Error> {
-    let spec = json!({ "Name": name, "Labels": labels, "Data": BASE64_STANDARD.encode(value) });
+async fn create(engine: &ApiClient, spec: Value) -> Result<(), Error> {
     engine
         .ask(Method::POST, "/secrets/create", Some(spec))
         .await
         .map(drop)
 }
 
-async fn remove(engine: &Engine, name: &str) -> Result<(), Error> {
+async fn remove(engine: &ApiClient, name: &str) -> Result<(), Error> {
     match engine
         .ask(Method::DELETE, &format!("/secrets/{}", escape(name)), None)
         .await
@@ -70,63 +68,55 @@ fn registry(typed: &str) -> String {
 }
 
 /// Tries a login, and stores it for the cluster.
-async fn log_in(engine: &Engine, form: &Fields) -> Result<Reply, Refusal> {
+async fn log_in(engine: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     let registry = registry(form.required("registry")?);
-    let login = json!({ "serveraddress": registry, "username": form.required("user")?, "password": form.raw("password") });
-    let tried = engine.ask(Method::POST, "/auth", Some(login.clone())).await;
+    let login = RegistryLogin {
+        user: form.required("user")?.to_owned(),
+        password: model::Hidden::new(form.raw("password").to_owned()),
+    };
+    let tried = engine
+        .ask(Method::POST, "/auth", Some(login.auth(&registry)))
+        .await;
     tried.map_err(|error| match error.status() == 401 {
         true => at("password")(Error::Invalid(format!(
             "{registry} does not accept this user and password."
         ))),
         false => at("registry")(error),
     })?;
-    let name = secret_name(&registry);
-    remove(engine, &name).await?;
-    create(
-        engine,
-        &name,
-        &login.to_string(),
-        json!({ REGISTRY_LABEL: registry }),
-    )
-    .await?;
+    match engine.call(api::set_login(&registry, &login)).await {
+        // A leader of release 97078229 can only remove and create the secret. It keeps unknown routes for administrators.
+        Err(error) if error.is(Reason::UnknownRoute) || error.status() == 403 => {
+            let secret = login.secret(&registry);
+            remove(engine, &secret.name).await?;
+            create(engine, json!(secret)).await?;
+        }
+        stored => stored?,
+    }
     Ok(format!("The cluster is logged in to {registry}.").into())
 }
 
 pub(super) async fn on_https(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
-    let (method, path, body, done) = match form.act() {
+    let (call, done) = match form.act() {
         "acme" => {
             let dns = form.optional("domain").map(|domain| json!({ "Domain": domain, "Provider": form.text("provider"), "Secret": form.text("token") }));
             let settings = json!({ "Directory": model::https::LETS_ENCRYPT, "Email": form.optional("email"), "Dns": dns });
-            (
-                Method::PUT,
-                "acme".to_owned(),
-                Some(settings),
-                "The cluster orders certificates now.",
-            )
+            let settings =
+                model::json::from_value(&settings).map_err(|error| Error::Invalid(error.to_string()))?;
+            (api::set_acme(&settings), "The cluster orders certificates now.")
         }
-        "off" => (
-            Method::DELETE,
-            "acme".to_owned(),
-            None,
-            "The cluster orders no more certificates.",
-        ),
+        "off" => (api::stop_acme(), "The cluster orders no more certificates."),
         "renew" => (
-            Method::POST,
-            format!("certificates/{}/renew", escape(form.text("name"))),
-            None,
+            api::renew_certificate(form.text("name")),
             "The certificate is ordered again.",
         ),
         _ => return Err(form.unknown().into()),
     };
-    context
-        .engine
-        .ask(method, &format!("{HTTPS_ROUTE}/{path}"), body)
-        .await?;
+    context.engine.call(call).await?;
     Ok(done.into())
 }
 
 pub(super) async fn on_contexts(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
-    let client = context.admin_client()?;
+    context.require(AccessRole::Admin)?;
     match form.act() {
         "create" => {
             let role = AccessRole::parse(form.text("role"))
@@ -138,13 +128,15 @@ pub(super) async fn on_contexts(context: &Context, form: &Fields) -> Result<Repl
                 days: days.into(),
                 host: None,
             };
-            let issued = issue(&client, &wanted).await;
+            let issued = issue(&context.engine, &wanted).await;
             let (_, file) = issued.map_err(|error| mistake(of_workflow(error), Some("name")))?;
             Ok(Reply::File(file_name(name), file.into()))
         }
         "revoke" => {
-            let path = format!("/bramble/contexts/{}", escape(form.required("id")?));
-            context.engine.ask(Method::DELETE, &path, None).await?;
+            context
+                .engine
+                .call(api::revoke_context(form.required("id")?))
+                .await?;
             Ok("The certificate is revoked.".into())
         }
         _ => Err(form.unknown().into()),

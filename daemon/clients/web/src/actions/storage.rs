@@ -3,10 +3,10 @@
 use super::{Context, operation, path};
 use crate::boards::size;
 use crate::form::{Fields, Reply};
-use crate::object::to_json;
 use crate::place::{escape, link};
 use crate::refusal::{Refusal, mistake};
 use axum::http::Method;
+use model::api;
 use model::errdefs::Error;
 use model::{AccessRole, DiskAction, Move, MoveReplicated, NodeId, OperationSpec, Replicate};
 use serde_json::Value;
@@ -65,28 +65,31 @@ fn operation_of(form: &Fields) -> Result<OperationSpec, Refusal> {
 
 async fn on_volume(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     let volume = form.required("volume")?;
-    let [name, node, board] = [volume, form.text("node"), form.text("board")].map(escape);
-    let (method, path, done) = match form.act() {
-        "remove" if board.is_empty() => (Method::DELETE, format!("/volumes/{name}"), "is deleted"),
-        "remove" => (Method::DELETE, format!("/volumes/{board}/{name}"), "is deleted"),
+    let board = form.text("board");
+    let (call, done) = match form.act() {
+        "remove" => {
+            let place = if board.is_empty() {
+                String::new()
+            } else {
+                format!("{}/", escape(board))
+            };
+            (
+                api::Call::new("DELETE", format!("/volumes/{place}{}", escape(volume))),
+                "is deleted",
+            )
+        }
         "use" => (
-            Method::PUT,
-            format!("/bramble/local-volumes/use?name={name}&node={node}"),
+            api::use_copy(volume, form.text("node")),
             "is used on this board now",
         ),
-        "start-empty" => (
-            Method::POST,
-            format!("/bramble/local-volumes/start-empty?name={name}"),
-            "begins again without files",
-        ),
+        "start-empty" => (api::start_empty(volume), "begins again without files"),
         "accept-outdated" => (
-            Method::POST,
-            format!("/bramble/volumes/{name}/accept-outdated?board={board}"),
+            api::accept_outdated(volume, board),
             "continues with the older copy",
         ),
         _ => return Err(form.unknown().into()),
     };
-    context.engine.ask(method, &path, None).await?;
+    context.engine.call(call).await?;
     Ok(Reply::Go(
         format!("The volume {volume} {done}."),
         link(&["storage"]),
@@ -129,14 +132,10 @@ pub(super) async fn on_disk(context: &Context, node: &str, form: &Fields) -> Res
         "forget" => (DiskAction::Forget, "The disk is forgotten."),
         _ => return Err(form.unknown().into()),
     };
-    let path = format!(
-        "/bramble{}/disks/{}",
-        path("nodes", node)?,
-        escape(form.required("disk")?)
-    );
+    path("nodes", node)?;
     context
         .engine
-        .ask(Method::POST, &path, Some(to_json(&action)?))
+        .call(api::change_node_disk(node, form.required("disk")?, &action))
         .await?;
     Ok(done.into())
 }

@@ -2,11 +2,11 @@
 
 use super::forms::{Target, input, select};
 use super::parts::{fold, section};
-use crate::lookups::Query;
 use crate::password::MIN_LENGTH;
 use crate::view::View;
 use maud::{Markup, html};
 use model::Grant;
+use model::api;
 
 const ROLES: [(&str, &str); 3] = [
     ("admin", "admin: full access"),
@@ -32,7 +32,7 @@ pub(super) fn tab(view: &View<'_>) -> Markup {
     html! {
         (section("passwords", "Change a password", html! { div.card { (Target("/password", &[]).fields("password", password, ("change", "Change"))) } }))
         (section("contexts", "The docker command on other computers", html! {
-            @match view.get::<Vec<Grant>>(Query::api("/bramble/contexts")) {
+            @match view.call(api::contexts()) {
                 Ok(grants) => (grants_of(view, &grants)),
                 Err(note) => (note),
             }

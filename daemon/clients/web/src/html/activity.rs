@@ -10,13 +10,14 @@ use crate::place::link;
 use crate::rows::{ago, lasting};
 use crate::view::View;
 use maud::{Markup, html};
-use model::{EntryType, HISTORY_ROUTE, HistoryEntry, HistoryPage, Operation, OperationSpec, Severity};
+use model::api;
+use model::{EntryType, HistoryEntry, HistoryPage, Operation, OperationSpec, Severity};
 
-/// The periods of the history: the segment of the address, the name, and the query.
-const PERIODS: [(&str, &str, &str); 3] = [
-    ("day", "Last 24 hours", "since=24h"),
-    ("week", "Last 7 days", "since=168h"),
-    ("all", "All", ""),
+/// The periods of the history: the segment of the address, the name, and its length.
+const PERIODS: [(&str, &str, Option<&str>); 3] = [
+    ("day", "Last 24 hours", Some("24h")),
+    ("week", "Last 7 days", Some("168h")),
+    ("all", "All", None),
 ];
 /// The most entries that are shown.
 const LIMIT: usize = 500;
@@ -33,7 +34,7 @@ pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
         [period] => *period,
         _ => return None,
     };
-    let (_, _, query) = PERIODS.into_iter().find(|(name, ..)| *name == period)?;
+    let (_, _, since) = PERIODS.into_iter().find(|(name, ..)| *name == period)?;
     let mut ended = sorted(&view.state.operations);
     ended.retain(|one| one.status.state.has_ended());
     Some(html! {
@@ -41,7 +42,7 @@ pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
         (under_way(view))
         @if !ended.is_empty() { (fold("ended", "Recent backups, moves and updates", list(view, &ended))) }
         (tabs("Period", &["activity"], &PERIODS.map(|(name, label, _)| (name, label)), period))
-        @match view.get::<HistoryPage>(Query::Slow(format!("{HISTORY_ROUTE}?limit={LIMIT}&{query}"))) {
+        @match view.get::<HistoryPage>(Query::Slow(api::history(since, None, None, None, false, Some(LIMIT)).uri)) {
             Ok(page) => (history(view, page)),
             Err(note) => (note),
         }

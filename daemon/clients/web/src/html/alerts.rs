@@ -2,15 +2,15 @@
 
 use super::forms::{Target, input};
 use super::parts::{fold, joined, section};
-use crate::lookups::Query;
 use crate::view::View;
 use maud::{Markup, html};
-use model::alert::{ALERTS_ROUTE, AlertStatus, DeliveryFailure, PING};
+use model::alert::{AlertStatus, DeliveryFailure, PING};
+use model::api;
 
 const TO: &str = "/act/alerts";
 
 pub(super) fn tab(view: &View<'_>) -> Markup {
-    let targets = match view.get::<AlertStatus>(Query::api(ALERTS_ROUTE)) {
+    let targets = match view.call(api::alerts()) {
         Ok(status) => targets(view, &status),
         Err(note) => note,
     };

@@ -9,7 +9,7 @@ use crate::place::link;
 use crate::usage::Usages;
 use crate::view::{View, unavailable};
 use maud::{Markup, html};
-use model::alert::{ALERTS_ROUTE, AlertStatus};
+use model::api;
 use model::{Condition, ConditionKind};
 
 pub(super) fn list(view: &View<'_>, apps: &[App<'_>]) -> Markup {
@@ -87,9 +87,9 @@ fn first_steps(view: &View<'_>) -> Option<Markup> {
     if !view.is_admin() || view.state.silence.is_some() {
         return None;
     }
-    let (secrets, alerts) = (view.secrets(), view.get::<AlertStatus>(Query::api(ALERTS_ROUTE)));
+    let (secrets, alerts) = (view.secrets(), view.call(api::alerts()));
     let has_schedule = backups::settings(&secrets.ok()?)
-        .is_some_and(|labels| labels.contains_key(model::backup_secret::SCHEDULE));
+        .is_some_and(|labels| model::settings::backup::SCHEDULE.is_set(labels));
     let steps = [
         (
             has_schedule,

@@ -10,7 +10,7 @@ use crate::lookups::Query;
 use crate::place::link;
 use crate::view::View;
 use maud::{Markup, html};
-use model::backup_secret::{FOREIGN, KEEP, NAME, REPOSITORY, SCHEDULE};
+use model::settings::backup::{FOREIGN, KEEP, REPOSITORY, SCHEDULE, daily};
 use model::{BackupPlace, ConditionKind, Labels, Secret, SubjectKind};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -22,7 +22,9 @@ pub(super) const ABOVE: Option<(&str, &str)> = Some(("#/backups", "Backups"));
 /// The settings of backups, as far as the role may see them; none until they are set up.
 pub(super) fn settings(secrets: &[Secret]) -> Option<&Labels> {
     static NONE: Labels = Labels::new();
-    let secret = secrets.iter().find(|secret| secret.spec.name == NAME)?;
+    let secret = secrets
+        .iter()
+        .find(|secret| secret.spec.name == BackupPlace::First.secret())?;
     Some(secret.spec.labels.as_ref().unwrap_or(&NONE))
 }
 
@@ -59,23 +61,13 @@ pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
     })
 }
 
-/// The time of day and the zone of a schedule such as `CRON_TZ=Europe/Rome 0 3 * * *`.
-fn daily(schedule: &str) -> Option<(String, &str)> {
-    let mut words = schedule.split(' ');
-    let (zone, minute, hour) = (
-        words.next()?.strip_prefix("CRON_TZ=")?,
-        words.next()?,
-        words.next()?,
-    );
-    Some((format!("{hour:0>2}:{minute:0>2}"), zone))
-}
-
 fn overview(view: &View<'_>, labels: &Labels) -> Markup {
-    let label = |name: &str| labels.get(name).map(String::as_str);
-    let (daily, days) = (label(SCHEDULE).and_then(daily), label(KEEP).unwrap_or("14"));
-    let schedule = match &daily {
-        Some((time, zone)) => format!("Daily at {time} ({zone}), kept for {days} days"),
-        None => "None: backups are only made by hand".to_owned(),
+    let (cron, days) = (SCHEDULE.get(labels), KEEP.get(labels).unwrap_or(14).to_string());
+    let (daily, days) = (cron.as_deref().and_then(daily), days.as_str());
+    let schedule = match (&daily, &cron) {
+        (Some((time, zone)), _) => format!("Daily at {time} ({zone}), kept for {days} days"),
+        (None, Some(cron)) => format!("{cron}, kept for {days} days"),
+        (None, None) => "None: backups are only made by hand".to_owned(),
     };
     let fields = html! {
         (input("Time", "time").kind("time").value(daily.as_ref().map_or(USUAL_TIME, |(time, _)| time)).hint(view.zone).required())
@@ -88,16 +80,16 @@ fn overview(view: &View<'_>, labels: &Labels) -> Markup {
     let second = secrets
         .iter()
         .find(|secret| secret.spec.name == BackupPlace::Second.secret());
-    let second_place = second.and_then(|secret| model::backup_secret::label(secret, REPOSITORY));
+    let second_place = second.and_then(|secret| REPOSITORY.get(&secret.spec));
     html! {
         (conditions::section(view, "attention", false, &is_shown))
-        @if view.is_admin() && label(FOREIGN).is_some() && let Ok(mut all) = snapshots(view) {
+        @if view.is_admin() && FOREIGN.is_set(labels) && let Ok(mut all) = snapshots(view) {
             ({ all.reverse(); Target(TO, &[]).form("stranger-form", "card fields", repository::offer(&all, &|time| view.time(time))) })
         }
         div.card #facts {
             dl.facts {
-                @if let Some(place) = label(REPOSITORY).filter(|_| view.is_admin()) { (fact("Place", &without_login(place))) }
-                @if let Some(place) = second_place.filter(|_| view.is_admin()) { (fact("Second place", &without_login(place))) }
+                @if let Some(place) = REPOSITORY.get(labels).filter(|_| view.is_admin()) { (fact("Place", &without_login(&place))) }
+                @if let Some(place) = second_place.filter(|_| view.is_admin()) { (fact("Second place", &without_login(&place))) }
                 (fact("Schedule", &schedule))
             }
             @if view.is_admin() {

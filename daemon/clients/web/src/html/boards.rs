@@ -7,12 +7,12 @@ use crate::app::{App, Object};
 use crate::boards::{Board, Gauge, Level};
 use crate::cluster::ClusterState;
 use crate::history::Day;
-use crate::lookups::Query;
 use crate::order;
 use crate::place::link;
 use crate::view::View;
 use maud::{Markup, html};
-use model::{Availability, Node, NodeState, SubjectKind, TAKEOVER_ROUTE, TakeoverStatus, TaskState};
+use model::api;
+use model::{Availability, Node, NodeState, SubjectKind, TakeoverStatus, TaskState};
 
 pub(super) const ABOVE: Option<(&str, &str)> = Some(("#/boards", "Boards"));
 /// Explains what removing a board does.
@@ -158,7 +158,7 @@ fn actions(node: &Node, board: &Board) -> Markup {
 fn takeover(view: &View<'_>) -> Markup {
     html! {
         (head("Take over", ABOVE, html! {}))
-        @match view.get::<TakeoverStatus>(Query::api(TAKEOVER_ROUTE)) {
+        @match view.call(api::takeover_status()) {
             Ok(TakeoverStatus { refusal: Some(refusal), .. }) => { p.note { (refusal) } }
             Ok(status) => {
                 @let fields = html! {

@@ -2,11 +2,10 @@
 
 use super::forms::{Target, input};
 use super::parts::section;
-use crate::actions::settings::REGISTRY_LABEL;
 use crate::view::View;
 use maud::{Markup, html};
 use model::Secret;
-use model::registry_login::PREFIX;
+use model::settings::login::{PREFIX, REGISTRY};
 
 const TO: &str = "/act/secrets";
 
@@ -53,7 +52,7 @@ fn list(view: &View<'_>, all: &[Secret], of_logins: bool) -> Markup {
         .collect();
     shown.sort_by_key(|secret| &secret.spec.name);
     let means = if of_logins {
-        "Services keep the login that they have."
+        "Boards can no longer download that registry's private images."
     } else {
         "Its value is lost."
     };
@@ -63,8 +62,8 @@ fn list(view: &View<'_>, all: &[Secret], of_logins: bool) -> Markup {
                 @for secret in shown {
                     li.row {
                         div {
-                            h3 { (label(secret, REGISTRY_LABEL).unwrap_or(&secret.spec.name)) }
-                            p.quiet { "Added on " (view.time(secret.meta.created_at)) }
+                            h3 { (label(secret, REGISTRY.label).unwrap_or(&secret.spec.name)) }
+                            p.quiet { "Added on " (view.time(if of_logins { secret.meta.updated_at } else { secret.meta.created_at })) }
                         }
                         @if view.may_deploy() {
                             (Target(TO, &[("name", &secret.spec.name)]).confirm(&format!("secret-{}", secret.id), means, ("remove", "Remove")))

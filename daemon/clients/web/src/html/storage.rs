@@ -6,12 +6,12 @@ use super::volume::{self, Listed};
 use super::{activity, boards, conditions};
 use crate::app::App;
 use crate::boards::{Level, size};
-use crate::lookups::Query;
 use crate::order;
 use crate::place::link;
 use crate::view::View;
 use maud::{Markup, html};
-use model::{DISKS_ROUTE, DataDisk, DiskList, DiskState, SubjectKind};
+use model::api;
+use model::{DataDisk, DiskState, SubjectKind};
 
 pub(super) fn place(view: &View<'_>, apps: &[App<'_>]) -> Markup {
     html! {
@@ -75,7 +75,7 @@ fn cards(view: &View<'_>) -> Markup {
 
 /// The boards' disks, without those that they start from.
 pub(super) fn data_disks(view: &View<'_>) -> Result<Vec<DataDisk>, Markup> {
-    let mut disks = view.get::<DiskList>(Query::api(DISKS_ROUTE))?.disks;
+    let mut disks = view.call(api::disks())?.disks;
     disks.retain(|disk| disk.state != DiskState::System);
     Ok(disks)
 }

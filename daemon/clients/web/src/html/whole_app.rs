@@ -4,17 +4,16 @@ use super::forms::{Target, input, select};
 use super::parts::{fact, fold, joined};
 use super::storage;
 use crate::app::App;
-use crate::lookups::Query;
-use crate::place::escape;
 use crate::view::View;
 use maud::{Markup, html};
-use model::{APPS_ROUTE, AppStatus, AppVolume, CARD, DiskState, Node, NodeState};
+use model::api;
+use model::{AppStatus, AppVolume, CARD, DiskState, Node, NodeState};
 
 const TO: &str = "/act/app";
 
 /// Empty while the leader runs an earlier release.
 pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
-    let all = view.get::<Vec<AppStatus>>(Query::Api(format!("{APPS_ROUTE}?name={}", escape(app.name))));
+    let all = view.call(api::apps(Some(app.name)));
     let Some(status) = all.ok().and_then(|mut all| all.pop()) else {
         return html! {};
     };

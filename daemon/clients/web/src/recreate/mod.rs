@@ -11,7 +11,8 @@ mod request;
 use crate::image::Image;
 use axum::http::Method;
 use bytes::Bytes;
-use httpd::Engine;
+use client::ApiClient;
+use model::api;
 use model::errdefs::Error;
 use model::{BoardReport, CONTAINER_MODE, CreateRequest, EndpointSettings, HostConfig, Restart, RestartName};
 use request::{Container, request};
@@ -48,7 +49,7 @@ impl OldImage {
 ///
 /// # Errors
 /// The API's error, and the state that the container was left in.
-pub(crate) async fn update(engine: &Engine, id: &str, image: &Image) -> Result<String, Error> {
+pub(crate) async fn update(engine: &ApiClient, id: &str, image: &Image) -> Result<String, Error> {
     let old: Container = engine.get(&format!("/containers/{id}/json")).await?;
     let name = old.name.trim_start_matches('/').to_owned();
     let was: OldImage = engine.get(&format!("/images/{}/json", old.image)).await?;
@@ -92,7 +93,7 @@ pub(crate) async fn update(engine: &Engine, id: &str, image: &Image) -> Result<S
 }
 
 /// Creates a container, which pulls the image on its board. Returns the container's ID.
-async fn create(engine: &Engine, name: &str, request: &CreateRequest) -> Result<String, Error> {
+async fn create(engine: &ApiClient, name: &str, request: &CreateRequest) -> Result<String, Error> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
     struct Created {
@@ -107,7 +108,7 @@ async fn create(engine: &Engine, name: &str, request: &CreateRequest) -> Result<
 
 /// The replacement of one container by another.
 struct Replacement<'a> {
-    engine: &'a Engine,
+    engine: &'a ApiClient,
     /// The name that the new container takes over.
     name: &'a str,
     /// The old container's ID.
@@ -212,7 +213,7 @@ impl Replacement<'_> {
 }
 
 /// Checks that a container can be recreated, and that a rollback is possible.
-async fn check(engine: &Engine, old: &Container) -> Result<(), Error> {
+async fn check(engine: &ApiClient, old: &Container) -> Result<(), Error> {
     /// A line of `docker ps`.
     #[derive(Default, Deserialize)]
     #[serde(rename_all = "PascalCase", default)]
@@ -263,7 +264,7 @@ async fn check(engine: &Engine, old: &Container) -> Result<(), Error> {
         return Ok(());
     }
     // A new container would get the folders and the network of the board that serves the request.
-    let report: BoardReport = engine.get("/bramble/board").await?;
+    let report: BoardReport = engine.call(api::board()).await?;
     let board = &old.node.name;
     if *board == report.name {
         return Ok(());

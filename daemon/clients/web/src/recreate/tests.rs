@@ -110,7 +110,7 @@ fn engine(
     new: Value,
     others: Value,
     refusals: &'static [u16],
-) -> (Engine, Arc<Mutex<Vec<String>>>) {
+) -> (ApiClient, Arc<Mutex<Vec<String>>>) {
     let asked = Arc::new(Mutex::new(Vec::new()));
     let refusals = Arc::new(Mutex::new(refusals.iter().copied()));
     let inspect = move |Path(id): Path<String>| {
@@ -142,7 +142,7 @@ fn engine(
         .route("/containers/{id}/json", get(inspect))
         .route("/containers/{id}/{what}", post(act))
         .route("/images/{id}/json", get(move || ready(Json(image.clone()))));
-    (Engine::new(router, AccessRole::Admin), asked)
+    (ApiClient::in_process(router, AccessRole::Admin, "a test"), asked)
 }
 
 fn image(digest: &str) -> Image {

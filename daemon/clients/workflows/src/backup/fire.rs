@@ -3,11 +3,10 @@
 use super::{Settings, Snapshot};
 use anyhow::{Context as _, bail, ensure};
 use client::ApiClient;
-use http::Method;
+use model::api;
 use model::{
-    AppStatus, CLUSTER_PATH, ClusterMark, DISKS_ROUTE, DiskAction, DiskList, DiskState, Hidden, Node,
-    NodeState, OperationId, RESTORE_CLUSTER_ROUTE, RestoreClusterRequest, SnapshotTag, cluster_marks,
-    cluster_of, first_names,
+    AppStatus, CLUSTER_PATH, ClusterMark, DiskAction, DiskList, DiskState, Hidden, Node, NodeState,
+    OperationId, RestoreClusterRequest, SnapshotTag, cluster_marks, cluster_of, first_names,
 };
 
 /// The saved states of all clusters in a repository, the newest first.
@@ -74,7 +73,7 @@ pub async fn locate(api_client: &ApiClient, location: &str) -> anyhow::Result<St
         return Ok(location.to_owned());
     };
     let find = async || {
-        let list: DiskList = api_client.get(DISKS_ROUTE).await?;
+        let list: DiskList = api_client.call(api::disks()).await?;
         let found = list
             .disks
             .into_iter()
@@ -83,13 +82,8 @@ pub async fn locate(api_client: &ApiClient, location: &str) -> anyhow::Result<St
     };
     let mut disk = find().await?;
     if disk.state == DiskState::OtherCluster {
-        let path = format!("/bramble/nodes/{}/disks/{name}", disk.node_id);
         api_client
-            .ask(
-                Method::POST,
-                &path,
-                Some(serde_json::to_value(DiskAction::Adopt)?),
-            )
+            .call(api::change_node_disk(&disk.node_id, name, &DiskAction::Adopt))
             .await?;
         disk = find().await?;
     }
@@ -129,7 +123,7 @@ pub async fn begin(
     let is_other = current.is_some_and(|cluster| !cluster.made(choice.state));
     nodes.retain(|node| is_other && node.status.state == NodeState::Ready);
     if nodes.len() > 1 {
-        let apps: Vec<AppStatus> = api_client.get(model::APPS_ROUTE).await?;
+        let apps: Vec<AppStatus> = api_client.call(api::apps(None)).await?;
         let running = apps
             .into_iter()
             .filter(|app| !(app.services.is_empty() && app.containers.is_empty()));
@@ -141,7 +135,7 @@ pub async fn begin(
             );
         }
     }
-    let disks: DiskList = api_client.get(DISKS_ROUTE).await.unwrap_or_default();
+    let disks: DiskList = api_client.call(api::disks()).await.unwrap_or_default();
     let disks = disks
         .disks
         .into_iter()
@@ -156,9 +150,7 @@ pub async fn begin(
         others: nodes.into_iter().map(|node| node.id).collect(),
         disks: disks.filter_map(|disk| disk.name).collect(),
     };
-    api_client
-        .work(RESTORE_CLUSTER_ROUTE, &serde_json::to_value(request)?)
-        .await
+    api_client.work(api::restore_cluster(&request)).await
 }
 
 #[cfg(test)]

@@ -13,17 +13,13 @@ pub mod snapshots;
 pub use model::Snapshot;
 pub use settings::{Settings, without_login};
 
+use anyhow::Context as _;
 use client::ApiClient;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 /// Has the client's board work on a repository, and returns the result. `request` is a [`Settings::request`].
 async fn job<T: DeserializeOwned>(api_client: &ApiClient, request: &Value) -> anyhow::Result<T> {
-    #[derive(Deserialize)]
-    struct Answer<T> {
-        aux: T,
-    }
-    let answer: Answer<T> = api_client.work(model::BACKUP_WORK_ROUTE, request).await?;
-    Ok(answer.aux)
+    let answer = api_client.work(model::api::backup_work(request)).await?;
+    model::json::from_value(&answer["aux"]).context("parsing the result of the work on the repository")
 }

@@ -5,7 +5,7 @@ use super::snapshots::{self, Listing};
 use super::{job, key};
 use client::ApiClient;
 use model::BackupPlace;
-use model::backup_secret::ID;
+use model::settings::backup::ID;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -84,7 +84,7 @@ pub async fn open(
     if !made.opens {
         return Ok(None);
     }
-    settings.labels.extend(made.id.map(|id| (ID.to_owned(), id)));
+    ID.set(&mut settings.labels, made.id);
     let listing = match made.created {
         true => None,
         false => Some(snapshots::list(api_client, settings).await?),

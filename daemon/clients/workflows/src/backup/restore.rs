@@ -4,6 +4,7 @@ use super::{Settings, Snapshot, choice, snapshots};
 use crate::volume;
 use anyhow::{Context as _, bail, ensure};
 use client::ApiClient;
+use model::api;
 use model::{
     AppSnapshot, AppStatus, BackupPlace, LocalCopy, LocalVolume, Node, NodeState, REPLICATED, Restore,
     RestoreApp, SnapshotTag, Volume,
@@ -45,7 +46,7 @@ impl Wanted<'_> {
 pub async fn plan(api_client: &ApiClient, wanted: &Wanted<'_>) -> anyhow::Result<Restore> {
     let listing = snapshots::list(api_client, &Settings::of(api_client, wanted.place).await?).await?;
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
-    let volumes: Vec<LocalVolume> = api_client.get("/bramble/local-volumes").await?;
+    let volumes: Vec<LocalVolume> = api_client.call(api::local_volumes()).await?;
     let local = volumes.iter().find(|local| local.name == wanted.volume);
     let chosen = choose(wanted, &listing.snapshots, local, &nodes)?;
     Ok(locate(api_client, wanted, chosen, &volumes, &nodes).await?.0)
@@ -141,7 +142,7 @@ pub async fn plan_app(
     snapshot: Option<&str>,
     place: BackupPlace,
 ) -> anyhow::Result<(RestoreApp, Snapshot)> {
-    let apps: Vec<AppStatus> = api_client.get(model::APPS_ROUTE).await?;
+    let apps: Vec<AppStatus> = api_client.call(api::apps(None)).await?;
     let app = apps
         .iter()
         .find(|status| status.app.name == name)

@@ -4,7 +4,7 @@ use super::settings::Settings;
 use anyhow::{Context as _, bail};
 use client::ApiClient;
 use model::Labels;
-use model::backup_secret::{FAILED, FAILURES, FOREIGN, KEEP, LAST, SCHEDULE, UNFINISHED};
+use model::settings::backup::{FAILED, FAILURES, FOREIGN, KEEP, LAST, SCHEDULE, UNFINISHED};
 
 /// Default retention, in days.
 const DEFAULT_DAYS: usize = 14;
@@ -29,18 +29,19 @@ pub async fn set(
 ///
 /// Without `keep`, the retention is unchanged: a shorter default would make the next backup delete backups that the user still wants.
 fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<usize>) {
-    for label in [SCHEDULE, LAST, FAILED, FAILURES, UNFINISHED, FOREIGN] {
+    for label in [
+        LAST.label,
+        FAILED.label,
+        FAILURES.label,
+        UNFINISHED.label,
+        FOREIGN.label,
+    ] {
         labels.remove(label);
     }
-    if let Some(schedule) = schedule {
-        labels.insert(SCHEDULE.to_owned(), schedule);
-        if let Some(days) = keep {
-            labels.insert(KEEP.to_owned(), days.to_string());
-        }
-        labels
-            .entry(KEEP.to_owned())
-            .or_insert_with(|| DEFAULT_DAYS.to_string());
+    if schedule.is_some() {
+        KEEP.set(labels, keep.or(KEEP.get(labels)).or(Some(DEFAULT_DAYS)));
     }
+    SCHEDULE.set(labels, schedule);
 }
 
 /// Converts `HH:MM` to a cron expression.
@@ -67,12 +68,7 @@ mod tests {
         let mut kept = |schedule: Option<&str>, keep: Option<usize>| {
             let schedule = schedule.map(str::to_owned);
             change_labels(&mut settings.labels, schedule, keep);
-            settings
-                .labels
-                .get(SCHEDULE)
-                .and(settings.labels.get(KEEP))?
-                .parse::<usize>()
-                .ok()
+            SCHEDULE.get(&settings.labels).and(KEEP.get(&settings.labels))
         };
         assert_eq!(kept(Some("@daily"), None), Some(14));
         assert_eq!(kept(Some("@daily"), Some(60)), Some(60));

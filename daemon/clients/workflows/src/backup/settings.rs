@@ -3,8 +3,10 @@
 use anyhow::Context as _;
 use client::{ApiClient, status};
 use http::Method;
-use model::backup_secret::{self, REPOSITORY};
-use model::{BACKUP_SETTINGS_ROUTE, BackupPlace, Labels, Secret};
+use model::api;
+use model::errdefs::Reason;
+use model::settings::backup::{self, REPOSITORY};
+use model::{BackupPlace, Labels, Secret, SecretSpec};
 use serde_json::{Value, json};
 
 /// A repository of the cluster.
@@ -48,16 +50,17 @@ impl Settings {
     /// # Errors
     /// If that place is not set up. The error says what to do.
     pub async fn of(api_client: &ApiClient, place: BackupPlace) -> anyhow::Result<Self> {
-        let query = if place.is_first() { "" } else { "?place=second" };
-        let secret: Secret = api_client.get(&format!("{BACKUP_SETTINGS_ROUTE}{query}")).await?;
+        let secret = api_client
+            .call(api::backup_place((!place.is_first()).then_some("second")))
+            .await?;
         // A leader of release 97078229 answers with the only place that it knows.
         anyhow::ensure!(secret.spec.name == place.secret(), place.missing());
         let labels = secret.spec.labels.clone().unwrap_or_default();
         let (key, access) =
-            backup_secret::key_and_access(&secret).context("the backup secret contains no key")?;
+            backup::key_and_access(&secret.spec).context("the backup secret contains no key")?;
         Ok(Self {
             place,
-            repository: labels.get(REPOSITORY).cloned().unwrap_or_default(),
+            repository: REPOSITORY.get(&labels).unwrap_or_default(),
             key,
             access,
             labels,
@@ -102,7 +105,8 @@ impl Settings {
         let Secret { id, meta, .. } = &self.secret;
         let path = format!("/secrets/{id}/update?version={}", meta.version.index);
         let spec = json!({ "Name": self.place.secret(), "Labels": self.labels });
-        api_client.ask(Method::POST, &path, Some(spec)).await.map(drop)
+        api_client.ask(Method::POST, &path, Some(spec)).await?;
+        Ok(())
     }
 
     /// Makes this the cluster's place, with these labels. The schedule stays.
@@ -111,22 +115,13 @@ impl Settings {
     /// If the cluster rejects the place. Nothing is changed then.
     pub async fn store(&self, api_client: &ApiClient) -> anyhow::Result<()> {
         match api_client
-            .ask(
-                Method::POST,
-                BACKUP_SETTINGS_ROUTE,
-                Some(self.spec(Labels::new())),
-            )
+            .call(api::set_backup_place(&self.spec(Labels::new())))
             .await
         {
-            Err(error)
-                if self.place.is_first()
-                    && (client::is_unknown_route(&error) || status(&error) == Some(405)) =>
-            {
+            Err(error) if self.place.is_first() && error.is(Reason::UnknownRoute) => {
                 self.store_in_two_steps(api_client).await
             }
-            stored => stored
-                .map(drop)
-                .map_err(|error| client::explain_older_release(error, "the leader", "keep a second place")),
+            stored => Ok(stored?),
         }
     }
 
@@ -144,7 +139,9 @@ impl Settings {
                 .map(|before| before.labels.clone())
                 .unwrap_or_default(),
         );
-        let created = api_client.ask(Method::POST, "/secrets/create", Some(spec)).await;
+        let created = api_client
+            .ask(Method::POST, "/secrets/create", Some(json!(spec)))
+            .await;
         created.map(drop).with_context(|| {
             let lost = before.map(|before| {
                 format!(
@@ -160,10 +157,10 @@ impl Settings {
         })
     }
 
-    fn spec(&self, mut labels: Labels) -> Value {
+    fn spec(&self, mut labels: Labels) -> SecretSpec {
         labels.extend(self.labels.clone());
-        labels.insert(REPOSITORY.to_owned(), self.repository.clone());
-        json!({ "Name": self.place.secret(), "Labels": labels, "Data": backup_secret::data(&self.key, &self.access) })
+        REPOSITORY.set(&mut labels, Some(self.repository.clone()));
+        backup::secret(self.place, labels, &self.key, &self.access)
     }
 
     /// Ends the backups to this place. Its repository stays.
@@ -173,8 +170,8 @@ impl Settings {
     pub async fn remove(&self, api_client: &ApiClient) -> anyhow::Result<()> {
         api_client
             .ask(Method::DELETE, &format!("/secrets/{}", self.secret.id), None)
-            .await
-            .map(drop)
+            .await?;
+        Ok(())
     }
 }
 

@@ -3,6 +3,7 @@
 use super::{Settings, job};
 use anyhow::Context as _;
 use client::ApiClient;
+use model::api;
 use model::{CLUSTER_PATH, Cluster, ClusterMark, Snapshot};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -80,7 +81,7 @@ pub async fn list(api_client: &ApiClient, settings: &Settings) -> anyhow::Result
 /// If the repository is in use, or cannot be written.
 pub async fn remove(api_client: &ApiClient, settings: &Settings, ids: &[&str]) -> anyhow::Result<()> {
     let request = settings.request("remove", json!({ "Snapshots": ids, "Queue": true }));
-    let answer: Value = api_client.work(model::BACKUP_WORK_ROUTE, &request).await?;
+    let answer = api_client.work(api::backup_work(&request)).await?;
     match answer["result"]["LockedBy"].as_str() {
         Some(holder) => {
             anyhow::bail!("the repository is in use by {holder}, so nothing was removed: try again later")

@@ -5,10 +5,9 @@ mod bundle;
 use anyhow::{Context as _, bail};
 use bundle::Bundle;
 use client::ApiClient;
-use http::Method;
-use model::{AccessRole, Grant, Hidden};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use model::api;
+use model::{AccessRole, Grant};
+use serde_json::Value;
 use std::net::IpAddr;
 
 /// Docker's port for TLS.
@@ -26,15 +25,6 @@ pub struct Wanted<'a> {
     pub host: Option<&'a str>,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct CreatedContext {
-    grant: Grant,
-    root: String,
-    certificate: String,
-    key: Hidden<String>,
-}
-
 /// Requests a certificate, and returns it with the content of its file.
 ///
 /// # Errors
@@ -44,10 +34,12 @@ pub async fn issue(api_client: &ApiClient, wanted: &Wanted<'_>) -> anyhow::Resul
         Some(host) => url(host)?,
         None => own(api_client).await?,
     };
-    let request = json!({ "Name": wanted.name, "Role": wanted.role, "Days": wanted.days });
-    let made: CreatedContext = api_client
-        .json(Method::POST, "/bramble/contexts", Some(request))
-        .await?;
+    let request = model::ContextRequest {
+        name: wanted.name.to_owned(),
+        role: wanted.role,
+        days: wanted.days,
+    };
+    let made = api_client.call(api::create_context(&request)).await?;
     let Grant { role, expires_at, .. } = &made.grant;
     let bundle = Bundle {
         name: &made.grant.name,
@@ -115,6 +107,7 @@ fn url(host: &str) -> anyhow::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     #[test]
     fn a_worker_names_a_manager() {

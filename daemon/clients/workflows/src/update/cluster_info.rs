@@ -1,7 +1,6 @@
 //! The cluster as the Engine API tells it, and what is done to its nodes.
 
 use client::ApiClient;
-use client::change;
 use model::{Node, NodeSpec, Service, Task};
 use spec::rollout::{Cluster, ClusterNode};
 use std::collections::BTreeSet;
@@ -49,7 +48,9 @@ async fn tasks(api_client: &ApiClient, node: &str) -> anyhow::Result<usize> {
 /// # Errors
 /// In the API's words.
 pub(crate) async fn begin(api_client: &ApiClient, id: &str) -> anyhow::Result<()> {
-    change(api_client, &format!("/nodes/{id}"), NodeSpec::begin_update).await
+    Ok(api_client
+        .change(&format!("/nodes/{id}"), NodeSpec::begin_update)
+        .await?)
 }
 
 /// Takes the mark away and lets tasks run as before; what a person changed meanwhile stays.
@@ -57,5 +58,7 @@ pub(crate) async fn begin(api_client: &ApiClient, id: &str) -> anyhow::Result<()
 /// # Errors
 /// In the API's words.
 pub(crate) async fn restore(api_client: &ApiClient, id: &str) -> anyhow::Result<()> {
-    change(api_client, &format!("/nodes/{id}"), NodeSpec::end_update).await
+    Ok(api_client
+        .change(&format!("/nodes/{id}"), NodeSpec::end_update)
+        .await?)
 }

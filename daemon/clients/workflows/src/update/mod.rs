@@ -12,6 +12,6 @@ mod send;
 mod source;
 
 pub use boards::{BoardProgress, boards_of};
-pub use releases::{latest_release, release_policy, set_release_policy};
+pub use releases::{latest_release, release_policy};
 pub use rollout::{Follower, Options, Plan, Rollout};
 pub use source::Source;

@@ -5,10 +5,9 @@ use super::rollout::{CHECK_INTERVAL, Follower, Rollout};
 use super::source::Source;
 use anyhow::{Context as _, bail};
 use client::ApiClient;
-use http::Method;
+use model::api;
 use model::{
-    BundlePlaces, Node, NodeId, OPERATIONS_ROUTE, Operation, OperationId, OperationSpec, OperationState,
-    UpdateSystem,
+    BundlePlaces, Node, NodeId, Operation, OperationId, OperationSpec, OperationState, UpdateSystem,
 };
 use spec::rollout::ClusterNode;
 use std::sync::Arc;
@@ -21,10 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 /// # Errors
 /// If another version is being installed.
 pub(super) async fn running(api_client: &ApiClient, version: &str) -> anyhow::Result<Option<OperationId>> {
-    let all: Vec<Operation> = match api_client.get(OPERATIONS_ROUTE).await {
-        Err(error) if client::is_unknown_route(&error) => Vec::new(),
-        listed => listed?,
-    };
+    let all = api_client.call(api::operations()).await?;
     for Operation { id, spec, title, .. } in all.into_iter().filter(|one| !one.status.state.has_ended()) {
         match spec {
             OperationSpec::UpdateSystem(spec) if spec.bundle.version == version => return Ok(Some(id)),
@@ -55,10 +51,8 @@ pub(super) async fn start(
         ),
     }
     let (id, minutes) = (OperationId::generate(&mut rand::rng()), rollout.minutes);
-    let spec = serde_json::to_value(OperationSpec::UpdateSystem(UpdateSystem { bundle, minutes }))?;
-    let started = api_client
-        .ask(Method::PUT, &format!("{OPERATIONS_ROUTE}/{id}"), Some(spec))
-        .await;
+    let spec = OperationSpec::UpdateSystem(UpdateSystem { bundle, minutes });
+    let started = api_client.call(api::start_operation(id.as_str(), &spec)).await;
     started.context("the update was not started").map(|_| id)
 }
 
@@ -81,7 +75,6 @@ async fn upload(
         .source
         .upload(move |percent| count.store(percent, Ordering::Relaxed))
         .await?;
-    let path = format!("/bramble/nodes/{}/bundle", board.id);
     let reporting = async {
         loop {
             follower.note(&format!(
@@ -94,7 +87,7 @@ async fn upload(
     };
     let sending = timeout(
         Duration::from_secs(rollout.minutes.saturating_mul(60)),
-        api_client.post(&path, upload, |_| {}),
+        api_client.upload(api::keep_bundle(&board.id), upload, |_| {}),
     );
     let ended = tokio::select! {
         ended = sending => ended,
@@ -102,7 +95,7 @@ async fn upload(
     };
     ended
         .context("timed out")
-        .and_then(|ended| ended)
+        .and_then(|ended| Ok(ended?))
         .with_context(|| board.name.clone())?;
     Ok(board.id.as_str().into())
 }
@@ -114,11 +107,11 @@ pub(super) async fn follow(
     patience: Duration,
     follower: &mut dyn Follower,
 ) -> anyhow::Result<()> {
-    let (path, mut answered) = (format!("{OPERATIONS_ROUTE}/{id}"), Instant::now());
+    let mut answered = Instant::now();
     loop {
         let look = async {
             anyhow::Ok((
-                api_client.get::<Operation>(&path).await?,
+                api_client.call(api::operation(id.as_str())).await?,
                 api_client.get::<Vec<Node>>("/nodes").await?,
             ))
         };

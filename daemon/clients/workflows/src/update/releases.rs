@@ -2,8 +2,8 @@
 
 use super::source::Source;
 use anyhow::Context as _;
-use client::{ApiClient, change};
-use model::{Cluster, ClusterSpec, Node};
+use client::ApiClient;
+use model::{Cluster, Node};
 use spec::rollout::ReleasePolicy;
 
 /// What the cluster does about new releases.
@@ -14,21 +14,6 @@ pub async fn release_policy(api_client: &ApiClient) -> anyhow::Result<ReleasePol
     let (cluster, nodes): (Cluster, Vec<Node>) =
         (api_client.get("/swarm").await?, api_client.get("/nodes").await?);
     Ok(ReleasePolicy::of(&cluster.spec, nodes.iter()))
-}
-
-/// Sets labels of the cluster; an empty value removes one.
-///
-/// # Errors
-/// If a value is invalid.
-pub async fn set_release_policy(api_client: &ApiClient, labels: &[(&str, &str)]) -> anyhow::Result<()> {
-    change(api_client, "/swarm", |spec: &mut ClusterSpec| {
-        let all = spec.labels.get_or_insert_default();
-        for (name, value) in labels {
-            all.remove(*name);
-            all.extend((!value.is_empty()).then(|| ((*name).to_owned(), (*value).to_owned())));
-        }
-    })
-    .await
 }
 
 /// The bundle of the latest release.

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The result of sending the bundle.
 struct Given {
-    ended: Result<anyhow::Result<()>, tokio::time::error::Elapsed>,
+    ended: Result<Result<(), model::errdefs::Error>, tokio::time::error::Elapsed>,
     /// The board's error, if any.
     trouble: Option<String>,
     /// True if the board accepted the bundle and started installing.
@@ -34,7 +34,7 @@ impl Run<'_> {
         let count = sent.clone();
         let count = move |percent| count.store(percent, Ordering::Relaxed);
         let version = &self.rollout.manifest.version;
-        let (path, upload) = self.rollout.source.request(id, version, count).await?;
+        let (call, upload) = self.rollout.source.request(id, version, count).await?;
         let (doing, mut trouble, mut installing) = (RefCell::new(String::new()), None, false);
         let on_line = |line: &[u8]| {
             let message: Value = serde_json::from_slice(line).unwrap_or_default();
@@ -48,7 +48,7 @@ impl Run<'_> {
                 };
             }
         };
-        let sending = tokio::time::timeout(self.timeout(), self.api_client.post(&path, upload, on_line));
+        let sending = tokio::time::timeout(self.timeout(), self.api_client.upload(call, upload, on_line));
         let follower = &mut *self.follower;
         let reporting = async {
             loop {
@@ -89,9 +89,7 @@ impl Run<'_> {
             }
             (Ok(Err(error)), _) => {
                 // Another run's bundle is being installed, or the board is unreachable: retry.
-                if client::status(&error).is_none_or(|status| matches!(status, 409 | 503))
-                    && !self.over_time(&Step::Send(id.to_owned()))
-                {
+                if matches!(error.status(), 409 | 503) && !self.over_time(&Step::Send(id.to_owned())) {
                     self.rollout.progress.sent.remove(id);
                     self.follower
                         .note(&format!("{name} cannot accept the bundle now: {error:#}"));

@@ -3,7 +3,7 @@
 use super::manifest::{self, Manifest};
 use anyhow::Context as _;
 use client::{ApiClient, Upload};
-use model::BundleManifest;
+use model::api;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -27,8 +27,7 @@ impl Source {
             Self::File(path) => return manifest::read(path),
             Self::Url(url) => url,
         };
-        let path = format!("/bramble/board/update?remote={}", escaped(url));
-        let found: BundleManifest = api_client.get(&path).await?;
+        let found = api_client.call(api::bundle_manifest(url)).await?;
         let version = found.version.filter(|version| !version.is_empty());
         Ok(Manifest {
             compatible: found.compatible,
@@ -46,19 +45,12 @@ impl Source {
         board: &str,
         version: &str,
         sent: impl Fn(u64) + Send + Sync + 'static,
-    ) -> anyhow::Result<(String, Upload)> {
-        let path = format!("/bramble/nodes/{board}/update");
-        Ok(match self {
-            Self::File(_) => (path, self.upload(sent).await?),
-            Self::Url(url) => (
-                format!(
-                    "{path}?remote={}&bundle-version={}",
-                    escaped(url),
-                    escaped(version)
-                ),
-                Upload::default(),
-            ),
-        })
+    ) -> anyhow::Result<(api::Call<serde_json::Value>, Upload)> {
+        let call = match self {
+            Self::File(_) => api::install_bundle(board, None, None),
+            Self::Url(url) => api::install_bundle(board, Some(url), Some(version)),
+        };
+        Ok((call, self.upload(sent).await?))
     }
 
     /// The file as a request's body; `sent` as for [`Self::request`].
@@ -83,10 +75,6 @@ impl std::fmt::Display for Source {
     }
 }
 
-fn escaped(text: &str) -> String {
-    form_urlencoded::byte_serialize(text.as_bytes()).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -94,17 +82,17 @@ mod tests {
     #[tokio::test]
     async fn a_url_is_passed_on_and_a_file_sent() {
         let url = Source::Url("https://a/b?c=1&d".to_owned());
-        let (path, _) = url.request("n1", "2+x", |_| {}).await.unwrap();
+        let (call, _) = url.request("n1", "2+x", |_| {}).await.unwrap();
         assert_eq!(
-            path,
+            call.uri,
             "/bramble/nodes/n1/update?remote=https%3A%2F%2Fa%2Fb%3Fc%3D1%26d&bundle-version=2%2Bx"
         );
         let file = tempfile::NamedTempFile::new().unwrap();
-        let (path, _) = Source::File(file.path().to_owned())
+        let (call, _) = Source::File(file.path().to_owned())
             .request("n1", "2", |_| {})
             .await
             .unwrap();
-        assert_eq!(path, "/bramble/nodes/n1/update");
+        assert_eq!(call.uri, "/bramble/nodes/n1/update");
         let gone = Source::File("/nonexistent".into());
         assert!(gone.request("n1", "2", |_| {}).await.is_err());
     }

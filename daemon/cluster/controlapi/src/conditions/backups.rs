@@ -1,9 +1,10 @@
 //! Conditions of backups. The leader records the state of scheduled backups in the labels of the backup secret.
 
-use crate::{ClusterView, backup_places};
+use crate::ClusterView;
+use model::settings::backup::{DAMAGED, FAILED, FOREIGN, LAST, REPOSITORY, SCHEDULE, UNFINISHED};
 use model::{
     BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, Secret, Subject, Timestamp,
-    backup_secret, first_names, is_being_filled, is_of_rehearsal,
+    first_names, is_being_filled, is_of_rehearsal,
 };
 use spec::Schedule;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ const START_GRACE: i64 = 600;
 const DURATION_LIMIT: i64 = 24 * 3600;
 
 pub(super) fn conditions(cluster: &ClusterView) -> impl Iterator<Item = Condition> {
-    let secret = |place| backup_places::secret(&cluster.view, place);
+    let secret = |place| cluster.view.backup_place(place);
     let first = secret(BackupPlace::First);
     let left_out = first.map(|_| left_out(cluster)).unwrap_or_default();
     let mut found = vec![of_unsaved_volumes(cluster, BackupPlace::First, &left_out)];
@@ -67,9 +68,7 @@ fn of_untrusted_worker(node: &Node, volumes: &[String]) -> Condition {
 }
 
 fn of_other_cluster(secret: &Secret) -> Option<Condition> {
-    let time: Timestamp = backup_secret::label(secret, backup_secret::FOREIGN)?
-        .parse()
-        .ok()?;
+    let time: Timestamp = FOREIGN.get(&secret.spec)?.parse().ok()?;
     let text = format!(
         "scheduled backups wait: their place has the backups of another cluster, last saved on {}",
         time.strftime("%Y-%m-%d")
@@ -80,7 +79,8 @@ fn of_other_cluster(secret: &Secret) -> Option<Condition> {
 
 /// The local volumes that are on the disk of a place, and have no backup at the other place.
 fn of_shared_disk(cluster: &ClusterView, place: BackupPlace, secret: &Secret) -> Option<Condition> {
-    let disk = model::disk_of_path(backup_secret::label(secret, backup_secret::REPOSITORY)?)?;
+    let repository = REPOSITORY.get(&secret.spec)?;
+    let disk = model::disk_of_path(&repository)?;
     let shares = |volume: &&Arc<LocalVolume>| {
         let elsewhere = if place.is_first() {
             &volume.second_backup
@@ -107,7 +107,7 @@ fn of_shared_disk(cluster: &ClusterView, place: BackupPlace, secret: &Secret) ->
 }
 
 fn of_damage(place: BackupPlace, secret: &Secret) -> Option<Condition> {
-    let damage = secret.spec.labels.as_ref()?.get(backup_secret::DAMAGED)?;
+    let damage = DAMAGED.get(&secret.spec)?;
     let condition = Condition::new(
         ConditionKind::BackupDamaged,
         format!("the last check{} found damage: {damage}", place.suffix()),
@@ -125,13 +125,12 @@ fn of_schedule(
     secret: &Secret,
     first: &Secret,
 ) -> Option<Condition> {
-    let schedule = backup_secret::label(first, backup_secret::SCHEDULE);
+    let schedule = SCHEDULE.get(&first.spec);
     if schedule.is_none() && !place.is_first() {
         return None;
     }
-    let label = |name: &str| secret.spec.labels.as_ref()?.get(name);
-    let last: Option<Timestamp> = label(backup_secret::LAST).and_then(|last| last.parse().ok());
-    if let Some(reason) = label(backup_secret::FAILED) {
+    let last = LAST.get(&secret.spec);
+    if let Some(reason) = FAILED.get(&secret.spec) {
         let failed = Condition::new(
             ConditionKind::BackupFailed,
             format!("the last scheduled backup{} failed: {reason}", place.suffix()),
@@ -142,9 +141,9 @@ fn of_schedule(
                 .advise("fix the cause, then run bramble backup"),
         );
     }
-    let schedule = Schedule::parse(schedule?).ok()?;
+    let schedule = Schedule::parse(&schedule?).ok()?;
     let began = last.unwrap_or(secret.meta.updated_at);
-    let (due, limit) = match label(backup_secret::UNFINISHED) {
+    let (due, limit) = match UNFINISHED.get(&secret.spec) {
         Some(_) => (began, DURATION_LIMIT),
         // It waits for the backup at the other place, or for the restore of the cluster.
         None if cluster.view.operations().any(|one| !one.status.state.has_ended()) => {
@@ -186,7 +185,7 @@ fn of_unsaved_volumes(
     let mut names: Vec<String> = names.cloned().collect();
     names.retain(|name| left_out.iter().all(|(_, names)| !names.contains(name)));
     names.sort();
-    let (text, advice) = match backup_places::secret(&cluster.view, place).is_some() {
+    let (text, advice) = match cluster.view.backup_place(place).is_some() {
         false => (
             "these volumes have no backup",
             "set up backups with bramble backup init",

@@ -39,8 +39,7 @@ pub(crate) fn name_driver(view: &View, spec: &mut ServiceSpec) {
 /// volume is open on one.
 fn are_replicated(view: &View, spec: &ServiceSpec) -> bool {
     let is_global = spec.mode.global.is_some() || spec.mode.global_job.is_some();
-    let usual = view.cluster().map(|cluster| VolumeDriver::usual(&cluster.spec));
-    usual == Some(VolumeDriver::Replicated) && !is_global
+    view.setting(model::settings::VOLUME_DRIVER) == Some(VolumeDriver::Replicated) && !is_global
 }
 
 /// Adds the replicated volumes to a transaction that its services mount and that don't exist yet. One that exists grows if a mount names a

@@ -378,7 +378,10 @@ fn a_late_try_does_not_bring_back_a_volume_that_was_removed() {
 /// The same cluster, where volumes are replicated unless another driver is named.
 fn usually_replicated(view: &View) -> View {
     let mut cluster = model::Cluster::default();
-    let label = (model::VOLUME_DRIVER.to_owned(), REPLICATED.to_owned());
+    let label = (
+        model::settings::VOLUME_DRIVER.label.to_owned(),
+        REPLICATED.to_owned(),
+    );
     cluster.spec.labels = Some([label].into());
     view.apply(view.index() + 1, Transaction::new().create(cluster))
         .unwrap()

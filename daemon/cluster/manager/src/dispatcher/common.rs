@@ -4,7 +4,7 @@ use crate::reported_state::heartbeat_period;
 use controlapi::alerts;
 use controlapi::image_names::{self, Access};
 use model::alert::{AlertFallback, Alerting};
-use model::{FloatingSetting, Node, ReplicatedVolume};
+use model::{Node, ReplicatedVolume};
 use rpc::proto::{self, from_leader::Message};
 use state::{Kind as _, View};
 use std::time::Duration;
@@ -76,7 +76,7 @@ impl Common {
 fn floating_address(view: &View) -> Option<proto::FloatingAddress> {
     let cluster = view.cluster()?;
     Some(proto::FloatingAddress {
-        setting: FloatingSetting::of(&cluster.spec)?.to_string(),
+        setting: view.setting(model::settings::FLOATING_ADDRESS)?.to_string(),
         secret: pki::derived_secret(&cluster.keys.as_ref()?.ca_key, "floating address"),
         cluster_id: cluster.id.to_string(),
         untrusted: view

@@ -202,7 +202,7 @@ fn with_other_orders(old: &View, new: &View) -> Concerned {
     }
     let mut tasks: Vec<&Arc<Task>> = both(old, new).collect();
     // A node gets its service's credentials with a task.
-    for service in both::<Service>(old, new).filter(|service| service.registry_auth.is_some()) {
+    for service in both::<Service>(old, new).filter(|service| new.login_of(service).is_some()) {
         tasks.extend(new.tasks_of_service(&service.id));
     }
     let mut nodes: BTreeSet<&NodeId> = both::<Node>(old, new).map(|node| &node.id).collect();

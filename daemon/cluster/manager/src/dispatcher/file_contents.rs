@@ -1,6 +1,7 @@
 //! Contents of the files that tasks read: secrets, configs, and credentials for registries.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use model::settings::login;
 use model::{Driver, FileKey};
 use rpc::proto;
 use state::View;
@@ -10,10 +11,11 @@ pub(super) fn version(view: &View, key: &FileKey) -> u64 {
     match key {
         FileKey::Secret(id) => u64::from(view.secret(id).is_some()),
         FileKey::Config(id) => u64::from(view.config(id).is_some()),
-        FileKey::RegistryAuth(id) => {
-            let service = view.service(id).filter(|service| service.registry_auth.is_some());
-            service.map_or(0, |service| service.meta.version.index)
-        }
+        FileKey::RegistryAuth(id) => view.service(id).map_or(0, |service| {
+            let of_cluster = view.secret_named(&login::secret_name(service.spec.registry()));
+            // A login's removal must change the version too.
+            service.meta.version.index + of_cluster.map_or(0, |secret| secret.meta.version.index)
+        }),
     }
 }
 
@@ -55,8 +57,9 @@ fn content(view: &View, key: &FileKey) -> Option<(Vec<u8>, bool)> {
             Some((bytes(spec.data.as_ref()?)?, is_template(&spec.templating)))
         }
         FileKey::RegistryAuth(id) => {
-            let auth = view.service(id)?.registry_auth.as_ref()?.reveal().clone();
-            Some((auth.into_bytes(), false))
+            // After a login's removal, the service's tasks pull without one.
+            let login = view.login_of(view.service(id)?).unwrap_or_default();
+            Some((login.reveal().clone().into_bytes(), false))
         }
     }
 }

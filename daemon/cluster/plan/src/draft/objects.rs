@@ -4,11 +4,11 @@
 //! store is decided once, at the end, by `finish`.
 
 mod apps;
-mod backup_settings;
 mod data;
 mod due;
 mod edits;
 mod finish;
+mod settings;
 mod tasks;
 
 pub use edits::MAX_NEW_TASKS;

@@ -22,7 +22,7 @@ pub(crate) fn sharing(draft: &Draft<'_>, service: &Service, mount: &DataMount) -
     let of_cluster = || {
         draft
             .cluster()
-            .is_none_or(|cluster| model::has_volume_affinity(&cluster.spec))
+            .is_none_or(|cluster| model::settings::VOLUME_AFFINITY.get(&cluster.spec) != Some(false))
     };
     let has_affinity = draft
         .label_options(&service.id)

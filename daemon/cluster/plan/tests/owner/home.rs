@@ -56,9 +56,14 @@ impl Home {
         let mut simulated = SimulatedCluster::new(3, seed);
         let mut cluster = (**simulated.view.cluster().unwrap()).clone();
         let labels = cluster.spec.labels.get_or_insert_default();
-        labels.insert(TRUSTED_WORKERS.to_owned(), TrustedWorkers::All.to_string());
+        labels.insert(
+            model::settings::TRUSTED_WORKERS.label.to_owned(),
+            TrustedWorkers::All.to_string(),
+        );
         let mut secret = Secret::default();
-        backup_secret::NAME.clone_into(&mut secret.spec.name);
+        model::BackupPlace::First
+            .secret()
+            .clone_into(&mut secret.spec.name);
         cluster.keys = Some(ClusterKeys::default());
         cluster.default_addr_pool = Some(vec!["10.0.0.0/8".to_owned()]);
         cluster.subnet_size = 24;

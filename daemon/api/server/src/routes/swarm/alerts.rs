@@ -9,12 +9,12 @@ use controlapi::Request;
 use controlapi::alerts::AlertChange;
 use httpd::HttpError;
 use httpd::body::ExactJson;
-use model::alert::{ALERTS_ROUTE, AlertOptions, AlertPing, AlertStatus, AlertTarget, TestResult};
+use model::alert::{AlertOptions, AlertPing, AlertStatus, AlertTarget, TestResult};
 
 /// The routes; only the leader answers them.
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
-        .route(ALERTS_ROUTE, get(status))
+        .route("/bramble/alerts", get(status))
         .route("/bramble/alerts/ping", put(set_ping).delete(stop_ping))
         .route("/bramble/alerts/settings", put(set_options))
         .route(

@@ -10,13 +10,13 @@ use axum::http::StatusCode;
 use axum::routing::{get, put};
 use controlapi::Request;
 use httpd::{HttpError, JsonList, Query};
-use model::{APPS_ROUTE, AppStatus, AppWish};
+use model::{AppStatus, AppWish};
 
 /// The routes; only the leader answers them.
 pub(crate) fn routes() -> Router<ApiState> {
-    let mut routes = Router::new().route(APPS_ROUTE, get(list));
+    let mut routes = Router::new().route("/bramble/applications", get(list));
     for wish in [AppWish::Stop, AppWish::Start, AppWish::Unprotect] {
-        let path = format!("{APPS_ROUTE}/{{name}}/{}", wish.as_str());
+        let path = format!("/bramble/applications/{{name}}/{}", wish.as_str());
         routes = routes.route(
             &path,
             put(move |state, client, name| change(state, client, name, wish)),

@@ -41,7 +41,8 @@ pub(crate) async fn inspect(
     client: Client,
 ) -> Result<Json<Cluster>, HttpError> {
     let view = state.backend.view().await?;
-    let mut cluster = client.visible(view.cluster().ok_or_else(|| Error::not_found("the cluster"))?);
+    let mut cluster = view.cluster().ok_or_else(|| Error::not_found("the cluster"))?;
+    model::settings::redact(&mut cluster.spec, client.role);
     cluster.join_tokens = match client.role {
         AccessRole::Admin => view.reveal_join_tokens(),
         _ => Some(JoinTokens::default()),

@@ -1,6 +1,5 @@
 //! `/bramble/contexts`: client certificates for this API, for `bramble context`. Docker has no such routes.
 
-use crate::backend::ContextRequest;
 use crate::state::ApiState;
 use axum::Json;
 use axum::Router;
@@ -8,9 +7,10 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{delete, get};
 use controlapi::Request;
-use controlapi::access::ClientCredentials;
 use httpd::HttpError;
 use httpd::body::JsonBody;
+use model::ClientCredentials;
+use model::ContextRequest;
 use model::Grant;
 
 /// The routes; only the leader answers them.

@@ -13,10 +13,7 @@ use controlapi::deployments::{self, Refusal};
 use controlapi::{PublicView, Request};
 use httpd::HttpError;
 use httpd::body::JsonBody;
-use model::{
-    CHECK_DEPLOYMENT_ROUTE, CREATE_DEPLOYMENT_ROUTE, DeployedService, Deployment, DeploymentRemark,
-    DeploymentReview, ServiceId,
-};
+use model::{DeployedService, Deployment, DeploymentRemark, DeploymentReview, ServiceId};
 use std::collections::BTreeMap;
 
 /// Each service is checked against all others, on a thread that serves requests.
@@ -27,8 +24,8 @@ const MAX_OBJECTS: usize = 1000;
 /// The routes; only the leader answers them.
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
-        .route(CHECK_DEPLOYMENT_ROUTE, put(check))
-        .route(CREATE_DEPLOYMENT_ROUTE, post(create))
+        .route("/bramble/deployments/check", put(check))
+        .route("/bramble/deployments/create", post(create))
 }
 
 /// A refusal is part of the answer, so that an error status tells a client of a leader without this route.

@@ -9,12 +9,12 @@ use controlapi::Request;
 use controlapi::certificates::HttpsChange;
 use httpd::HttpError;
 use httpd::body::ExactJson;
-use model::https::{AcmeSettings, HTTPS_ROUTE, HttpsStatus};
+use model::https::{AcmeSettings, HttpsStatus};
 
 /// The routes; only the leader answers them.
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
-        .route(HTTPS_ROUTE, get(status))
+        .route("/bramble/https", get(status))
         .route("/bramble/https/acme", put(set_acme).delete(stop_acme))
         .route("/bramble/https/authority/replace", post(replace_authority))
         .route("/bramble/https/certificates/{name}/renew", post(renew))

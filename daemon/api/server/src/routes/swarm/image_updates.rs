@@ -11,12 +11,12 @@ use axum::routing::{get, put};
 use axum::{Json, Router};
 use controlapi::Request;
 use httpd::{HttpError, JsonList};
-use model::{AppUpdateMode, IMAGE_UPDATES_ROUTE, ImageUpdateStatus};
+use model::{AppUpdateMode, ImageUpdateStatus};
 
 /// The routes; only the leader answers them.
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
-        .route(IMAGE_UPDATES_ROUTE, get(list))
+        .route("/bramble/apps", get(list))
         .route("/bramble/apps/{id}", get(inspect))
         .route("/bramble/apps/{id}/check", put(check))
         .route("/bramble/apps/{id}/dismiss", put(dismiss))

@@ -1,4 +1,4 @@
-//! `/secrets` and `/configs`: the same verbs for both.
+//! `/secrets` and `/configs`: the same verbs for both. The cluster's logins to registries are secrets too.
 
 use crate::find::{Named, find};
 use crate::peers::IdempotencyKey;
@@ -6,12 +6,13 @@ use crate::roles::Client;
 use crate::state::ApiState;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
-use axum::routing::{get, post};
+use axum::routing::{get, post, put};
 use axum::{Json, Router};
 use controlapi::secrets_configs::{Edit, SecretOrConfig};
 use controlapi::{PublicView, Request};
 use httpd::body::JsonBody;
 use httpd::{HttpError, JsonList, Query};
+use model::settings::login::RegistryLogin;
 use model::{Config, ConfigSpec, Labels, Secret, SecretSpec};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -26,8 +27,11 @@ trait Served: SecretOrConfig<Spec: DeserializeOwned + Send> + Named + Serialize 
 
 impl Served for Secret {
     fn all(view: &PublicView, client: &Client) -> Vec<Arc<Self>> {
-        let secrets = view.secrets().into_iter();
-        secrets.map(|secret| client.visible_secret(secret)).collect()
+        let mut secrets = view.secrets();
+        for secret in &mut secrets {
+            model::settings::redact(&mut Arc::make_mut(secret).spec, client.role);
+        }
+        secrets
     }
     fn request(id: String, edit: Edit<SecretSpec>) -> Request {
         Request::Secret(id, edit)
@@ -45,7 +49,22 @@ impl Served for Config {
 
 /// The routes of both.
 pub(crate) fn routes() -> Router<ApiState> {
-    of::<Secret>("secrets").merge(of::<Config>("configs"))
+    of::<Secret>("secrets")
+        .merge(of::<Config>("configs"))
+        .route("/bramble/logins/{registry}", put(set_login))
+}
+
+async fn set_login(
+    State(state): State<ApiState>,
+    Path(registry): Path<String>,
+    headers: HeaderMap,
+    JsonBody(login): JsonBody<RegistryLogin>,
+) -> Result<StatusCode, HttpError> {
+    let (id, secret) = (IdempotencyKey::of(&headers).id, Box::new(login.secret(&registry)));
+    state
+        .submit_to_swarm(Request::SetRegistryLogin(id, secret))
+        .await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 fn of<D: Served>(path: &str) -> Router<ApiState> {

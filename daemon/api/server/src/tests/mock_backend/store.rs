@@ -60,17 +60,17 @@ fn first_view() -> View {
             first.create(*cluster);
         }
     }
-    for (id, name) in [("b1234", backup_secret::NAME), ("x1234", "s")] {
+    for (id, name) in [("b1234", "bramble-backup"), ("x1234", "s")] {
         let mut secret = Secret {
             id: id.into(),
             ..Secret::default()
         };
         (secret.spec.name, secret.spec.data) = (name.to_owned(), Some(hidden()));
         let repository = (
-            backup_secret::REPOSITORY.to_owned(),
+            "bramble.backup.repository".to_owned(),
             "rest:http://ann:pa55@nas/".to_owned(),
         );
-        secret.spec.labels = (name == backup_secret::NAME).then(|| [repository].into());
+        secret.spec.labels = (name == "bramble-backup").then(|| [repository].into());
         first.create(secret);
     }
     let mut alerting = alert::Alerting {
@@ -128,6 +128,7 @@ pub(super) fn node() -> Node {
         ..Node::default()
     };
     node.description.hostname = "board-1".into();
+    node.description.protocol = Some(Protocol::CURRENT);
     node.membership.role = NodeRole::Manager;
     node
 }

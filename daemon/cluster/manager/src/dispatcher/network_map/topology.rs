@@ -6,7 +6,7 @@ use imbl::OrdMap;
 use model::https::Certificate;
 use model::network_map::{BoardPort, BoundPort, MeshPort, NetworkService};
 use model::route::{Https, Route, Routing};
-use model::{FloatingSetting, Network, NetworkId, Node, NodeId, Service, ServiceId, Task, TaskId};
+use model::{Network, NetworkId, Node, NodeId, Service, ServiceId, Task, TaskId};
 use plan::Reports;
 use state::{Kind as _, View, changed};
 use std::collections::{BTreeMap, BTreeSet};
@@ -126,8 +126,7 @@ impl Topology {
 
     /// One board for each port in mode `host`. Only the holder of a floating address has a use for them.
     fn list_board_ports(&self, inputs: &Inputs) -> Vec<BoardPort> {
-        let cluster = inputs.view.cluster();
-        let is_used = cluster.is_some_and(|cluster| FloatingSetting::of(&cluster.spec).is_some());
+        let is_used = inputs.view.setting(model::settings::FLOATING_ADDRESS).is_some();
         let mut boards = BTreeMap::new();
         for hosted in self.hosted.values().take_while(|_| is_used) {
             if let Some(board) = inputs

@@ -3,7 +3,8 @@
 use super::{add_failure, on_leader, records};
 use crate::draft::Draft;
 use crate::operations::{Next, Outcome};
-use model::{Action, BackupOutput, BackupPlace, BackupStep, Operation, Phase, backup_secret, first_names};
+use model::settings::backup::DAMAGED;
+use model::{Action, BackupOutput, BackupPlace, BackupStep, Operation, Phase, first_names};
 
 /// The rule of `bramble backup check`, which reads one place after the other.
 pub(in crate::operations) fn next(
@@ -52,7 +53,7 @@ pub(super) fn record_damage(draft: &mut Draft<'_>, place: BackupPlace, checked: 
             first_names(&damaged)
         )),
     };
-    draft.set_backup_label(place, backup_secret::DAMAGED, summary.as_deref());
+    draft.set_backup_setting(place, DAMAGED, summary);
     for name in &damaged {
         records::edit(draft, name, |records| records[place as usize] = None);
     }

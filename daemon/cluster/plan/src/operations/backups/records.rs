@@ -2,7 +2,8 @@
 
 use super::home;
 use crate::draft::Draft;
-use model::{BackupPlace, ReplicatedVolume, SavedVolume, VolumeBackup, backup_secret};
+use model::settings::backup::ID;
+use model::{BackupPlace, ReplicatedVolume, SavedVolume, VolumeBackup};
 
 /// A volume's last backup at each place.
 type Records = [Option<VolumeBackup>; 2];
@@ -52,12 +53,7 @@ pub(in crate::operations) fn edit(draft: &mut Draft<'_>, name: &str, change: imp
 /// The ID of a place's repository; empty until a board of this release has seen it.
 fn repository(draft: &Draft<'_>, place: BackupPlace) -> Option<String> {
     draft.backup_secret(place)?;
-    Some(
-        draft
-            .backup_label(place, backup_secret::ID)
-            .unwrap_or_default()
-            .to_owned(),
-    )
+    Some(draft.backup_setting(place, ID).unwrap_or_default())
 }
 
 /// Records a complete backup of a volume's primary copy.
@@ -83,7 +79,7 @@ pub(super) fn note_repository(draft: &mut Draft<'_>, place: BackupPlace, id: &st
     if id.is_empty() {
         return;
     }
-    if draft.backup_label(place, backup_secret::ID).is_none() {
+    if draft.backup_setting(place, ID).is_none() {
         // The records of earlier releases are of this repository too.
         for (name, _) in all(draft) {
             edit(draft, &name, |records| {
@@ -93,7 +89,7 @@ pub(super) fn note_repository(draft: &mut Draft<'_>, place: BackupPlace, id: &st
             });
         }
     }
-    draft.set_backup_label(place, backup_secret::ID, Some(id));
+    draft.set_backup_setting(place, ID, Some(id.to_owned()));
     apply(draft);
 }
 

@@ -3,7 +3,7 @@
 use crate::draft::Draft;
 use crate::draft::time::{after, wait};
 use jiff::SignedDuration;
-use model::backup_secret::{FAILED, FAILURES, FOREIGN, KEEP, LAST, SCHEDULE, UNFINISHED};
+use model::settings::backup::{FAILED, FAILURES, FOREIGN, KEEP, LAST, SCHEDULE, UNFINISHED};
 use model::{Backup, BackupPlace, Operation, OperationSpec};
 use spec::Schedule;
 use std::time::Duration;
@@ -19,14 +19,14 @@ const MAX_REASON: usize = 1000;
 
 /// The days that are kept, if there is a schedule.
 pub(super) fn kept_days(draft: &Draft<'_>) -> Option<usize> {
-    let label = |name| draft.backup_label(BackupPlace::First, name);
-    label(SCHEDULE).and(label(KEEP))?.parse().ok()
+    draft.backup_setting(BackupPlace::First, SCHEDULE)?;
+    draft.backup_setting(BackupPlace::First, KEEP)
 }
 
 /// Starts a scheduled backup that is due. The places take turns.
 pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
-    let text = draft.backup_label(BackupPlace::First, SCHEDULE);
-    if let Some(schedule) = text.and_then(|text| Schedule::parse(text).ok()) {
+    let text = draft.backup_setting(BackupPlace::First, SCHEDULE);
+    if let Some(schedule) = text.and_then(|text| Schedule::parse(&text).ok()) {
         BackupPlace::ALL
             .into_iter()
             .for_each(|place| apply_to(draft, place, &schedule));
@@ -43,7 +43,7 @@ fn apply_to(draft: &mut Draft<'_>, place: BackupPlace, schedule: &Schedule) {
         OperationSpec::RestoreCluster(_) => true,
         _ => false,
     };
-    if draft.backup_label(place, FOREIGN).is_some()
+    if draft.backup_setting(place, FOREIGN).is_some()
         || draft
             .operations()
             .any(|one| is_in_the_way(one) && !one.status.state.has_ended())
@@ -53,21 +53,18 @@ fn apply_to(draft: &mut Draft<'_>, place: BackupPlace, schedule: &Schedule) {
     let (now, changed) = (draft.now, secret.meta.updated_at);
     // Before the first backup, the labels' last change is when the schedule was set. The boards may be off at the scheduled time every
     // night.
-    let last = draft
-        .backup_label(place, LAST)
-        .and_then(|last| last.parse().ok())
-        .unwrap_or(changed);
+    let last = draft.backup_setting(place, LAST).unwrap_or(changed);
     let backoff = failures(draft, place)
         .checked_sub(1)
         .and_then(|retry| BACKOFF.get(retry));
     let retry_at = backoff.map(|backoff| wait(changed, *backoff, now));
     if schedule.is_due(last, now, 2 * CHECK_INTERVAL) {
-        draft.set_backup_label(place, LAST, Some(&now.to_string()));
-        draft.set_backup_label(place, FAILURES, None);
+        draft.set_backup_setting(place, LAST, Some(now));
+        draft.set_backup_setting(place, FAILURES, None);
         return begin(draft, place, "started on schedule");
     }
     // Started by a leader of an earlier release, which may not have stored the operation.
-    if draft.backup_label(place, UNFINISHED).is_some() {
+    if draft.backup_setting(place, UNFINISHED).is_some() {
         return begin(draft, place, "restarted after an interruption");
     }
     if retry_at == Some(None) {
@@ -83,10 +80,7 @@ fn apply_to(draft: &mut Draft<'_>, place: BackupPlace, schedule: &Schedule) {
 }
 
 fn failures(draft: &Draft<'_>, place: BackupPlace) -> usize {
-    draft
-        .backup_label(place, FAILURES)
-        .and_then(|count| count.parse().ok())
-        .unwrap_or_default()
+    draft.backup_setting(place, FAILURES).unwrap_or_default()
 }
 
 fn begin(draft: &mut Draft<'_>, place: BackupPlace, message: &str) {
@@ -97,7 +91,7 @@ fn begin(draft: &mut Draft<'_>, place: BackupPlace, message: &str) {
     };
     let title = super::check(draft, &spec).unwrap_or_default();
     crate::operations::begin_automatic(draft, OperationSpec::Backup(spec), title, message);
-    draft.set_backup_label(place, UNFINISHED, Some("true"));
+    draft.set_backup_setting(place, UNFINISHED, Some(true));
 }
 
 /// Fails a scheduled backup whose time is over.
@@ -112,11 +106,11 @@ pub(super) fn check_duration(draft: &mut Draft<'_>, operation: &Operation) -> Re
 /// Notes that everything was saved, by the schedule or by a user.
 pub(super) fn record_success(draft: &mut Draft<'_>, operation: &Operation) {
     let place = operation.spec.backup_place();
-    draft.set_backup_label(place, FOREIGN, None);
-    draft.set_backup_label(place, FAILED, None);
-    draft.set_backup_label(place, FAILURES, None);
+    draft.set_backup_setting(place, FOREIGN, None);
+    draft.set_backup_setting(place, FAILED, None);
+    draft.set_backup_setting(place, FAILURES, None);
     if operation.is_automatic {
-        draft.set_backup_label(place, UNFINISHED, None);
+        draft.set_backup_setting(place, UNFINISHED, None);
     }
 }
 
@@ -131,8 +125,8 @@ pub(in crate::operations) fn record_failure(draft: &mut Draft<'_>, operation: &O
         .chars()
         .take(MAX_REASON)
         .collect();
-    let failures = error.map(|_| (failures(draft, place) + 1).to_string());
-    draft.set_backup_label(place, FAILED, Some(&reason));
-    draft.set_backup_label(place, FAILURES, failures.as_deref());
-    draft.set_backup_label(place, UNFINISHED, None);
+    let failures = error.map(|_| failures(draft, place).saturating_add(1));
+    draft.set_backup_setting(place, FAILED, Some(reason));
+    draft.set_backup_setting(place, FAILURES, failures);
+    draft.set_backup_setting(place, UNFINISHED, None);
 }

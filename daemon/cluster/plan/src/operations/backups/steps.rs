@@ -4,9 +4,10 @@ use super::{apps, home, is_saved, is_trusted, unattempted};
 use crate::draft::Draft;
 use crate::operations::{Next, Outcome, add_note, lock_holder, present};
 use jiff::SignedDuration;
+use model::settings::backup::REPOSITORY;
 use model::{
     Action, Backup, BackupStatus, BackupStep, Node, NodeId, NodeState, Operation, Phase, Protocol, Save,
-    SavedApp, Step, Timestamp, backup_secret,
+    SavedApp, Step, Timestamp,
 };
 use state::Format;
 use std::collections::BTreeSet;
@@ -47,9 +48,8 @@ fn may_have(draft: &Draft<'_>, spec: &Backup, node: &NodeId) -> bool {
 /// True if the backup needs the board for volumes that the store knows, or for the repository.
 fn is_needed(draft: &Draft<'_>, spec: &Backup, node: &Node) -> bool {
     let is_wanted = |name: &String| spec.volumes.is_empty() || spec.volumes.contains(name);
-    let place = draft
-        .backup_label(spec.place, backup_secret::REPOSITORY)
-        .and_then(|place| place.split_once(":/"));
+    let repository = draft.backup_setting(spec.place, REPOSITORY).unwrap_or_default();
+    let place = repository.split_once(":/");
     let own = super::volumes_saved_by(&node.id, draft.local_volumes(), draft.volumes());
     place.is_some_and(|(board, _)| board == node.description.hostname)
         || is_trusted(draft, node) && own.iter().any(is_wanted)

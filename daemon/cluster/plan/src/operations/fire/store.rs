@@ -95,11 +95,7 @@ pub fn after_fire(saved: &View, fire: &Fire, now: Timestamp, rng: &mut impl Rng)
         .filter(|secret| model::BackupPlace::of_secret(&secret.spec.name).is_some())
     {
         let mut secret = (**secret).clone();
-        secret
-            .spec
-            .labels
-            .get_or_insert_default()
-            .remove(model::backup_secret::UNFINISHED);
+        model::settings::backup::UNFINISHED.set(&mut secret.spec, None);
         changes.update(secret);
     }
     let (id, spec) = fire.operation.clone();

@@ -6,8 +6,8 @@ use crate::draft::Draft;
 use crate::draft::time::after;
 use crate::operations::begin_automatic;
 use jiff::SignedDuration;
-use model::backup_secret::{FAILED, LAST, SCHEDULE, UNFINISHED};
-use model::{BackupPlace, OperationSpec, Rehearse, Service, Timestamp};
+use model::settings::backup::{FAILED, LAST, SCHEDULE, UNFINISHED};
+use model::{BackupPlace, OperationSpec, Rehearse, Service};
 use std::sync::Arc;
 
 /// The container label by which `false` leaves an app out.
@@ -19,14 +19,13 @@ const WINDOW: (SignedDuration, SignedDuration) =
 
 /// Starts a rehearsal that is due.
 pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
-    let label = |name| draft.backup_label(BackupPlace::First, name);
-    let Some(last) = label(SCHEDULE)
-        .and(label(LAST))
-        .and_then(|last| last.parse::<Timestamp>().ok())
-    else {
+    let Some(place) = draft.backup_secret(BackupPlace::First).map(|secret| &secret.spec) else {
         return;
     };
-    if label(UNFINISHED).or(label(FAILED)).is_some() || draft.now > after(last, WINDOW.1) {
+    let Some(last) = SCHEDULE.get(place).and(LAST.get(place)) else {
+        return;
+    };
+    if UNFINISHED.is_set(place) || FAILED.is_set(place) || draft.now > after(last, WINDOW.1) {
         return;
     }
     if draft.now < after(last, WINDOW.0) {

@@ -1,13 +1,11 @@
-//! What a board's discovery sources see, as `GET /bramble/discovery` answers.
+//! What a board's discovery sources see.
 
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
-/// The route of the list of [`DiscoverySource`]s.
-pub const DISCOVERY_ROUTE: &str = "/bramble/discovery";
-
 /// One source of the card's key `discovery`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DiscoverySource {
     /// The source's URL, without credentials and options.
@@ -24,6 +22,7 @@ pub struct DiscoverySource {
 
 /// An address that a source gave.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase")]
 pub struct DiscoveryEntry {
     /// The address to try.

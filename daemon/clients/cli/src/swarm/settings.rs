@@ -1,0 +1,65 @@
+//! `bramble swarm settings`: shows and changes the rows of [`model::settings`].
+
+use crate::terminal::table;
+use client::ApiClient;
+use model::settings::{ALL, Audience, Labelled as _, Row};
+use model::{Cluster, ClusterSpec};
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  bramble swarm settings                            list the settings
+  bramble swarm settings volume_driver=replicated   change a setting
+  bramble swarm settings volume_driver=             return to its default";
+
+/// Passwords have a command of their own, which hashes them. So has the floating address, which is probed first.
+fn rows() -> impl Iterator<Item = &'static Row> {
+    let is_plain =
+        |row: &&Row| row.audience != Audience::Admins && row.label != model::settings::FLOATING_ADDRESS.label;
+    ALL.iter().filter(is_plain)
+}
+
+fn name(row: &Row) -> &'static str {
+    row.label.trim_start_matches("bramble.")
+}
+
+/// Parses `NAME=VALUE` into a label and its value.
+pub(super) fn assignment(text: &str) -> Result<(&'static str, String), String> {
+    let (wanted, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
+    let row = rows().find(|row| [name(row), row.label].contains(&wanted));
+    let row =
+        row.ok_or_else(|| format!("the settings are {}", Vec::from_iter(rows().map(name)).join(", ")))?;
+    Ok((row.label, value.to_owned()))
+}
+
+pub(super) async fn run(api_client: &ApiClient, changes: &[(&str, String)]) -> anyhow::Result<()> {
+    if !changes.is_empty() {
+        set(api_client, changes).await?;
+    }
+    let cluster: Cluster = api_client.get("/swarm").await?;
+    let labels = cluster.spec.labels.unwrap_or_default();
+    let line = |row: &Row| {
+        let value = labels.get(row.label).map_or("(default)", String::as_str);
+        [name(row), value, row.about].map(str::to_owned)
+    };
+    println!(
+        "{}",
+        table(["NAME", "VALUE", "MEANING"], rows().map(line).collect()).join("\n")
+    );
+    Ok(())
+}
+
+/// Changes labels of the cluster in one transaction. An empty value removes its label.
+pub(crate) async fn set(
+    api_client: &ApiClient,
+    changes: &[(&str, impl AsRef<str> + Sync)],
+) -> anyhow::Result<()> {
+    let apply = |spec: &mut ClusterSpec| {
+        for (label, value) in changes {
+            match value.as_ref() {
+                "" => spec.labels_mut().remove(*label),
+                value => spec.labels_mut().insert((*label).to_owned(), value.to_owned()),
+            };
+        }
+    };
+    Ok(api_client.change("/swarm", apply).await?)
+}

@@ -1,0 +1,178 @@
+//! The routes below `/bramble`, which Docker lacks. Each row has the least role, the request and the reply.
+//!
+//! Clients make their requests by the rows' functions, and the server takes its roles from [`ROUTES`]. A test turns the table into
+//! `daemon/docs/reference/openapi.json`, which the server's tests hold against the router. Routes that are not listed need the role admin.
+
+mod call;
+#[cfg(test)]
+mod openapi;
+
+pub use call::{Call, Route, percent_encoded};
+
+use crate::alert::{AlertOptions, AlertPing, AlertStatus, AlertTarget, TestResult};
+use crate::https::{AcmeSettings, HttpsStatus};
+use crate::settings::login::RegistryLogin;
+use crate::{
+    AppStatus, BoardReport, BundleManifest, ClientCredentials, Condition, ContextRequest, DataDisk,
+    Deployment, DeploymentReview, DiscoverySource, DiskAction, DiskList, FloatingStatus, Grant, HistoryPage,
+    ImageUpdateStatus, KeyStatus, LocalVolume, Operation, OperationId, OperationSpec, RestoreClusterRequest,
+    Secret, SecretSpec, TakeoverStatus,
+};
+use call::routes;
+use serde_json::Value;
+
+routes! {
+    // === Boards ===
+
+    /// The report on the board that is asked.
+    View GET "/bramble/board" board() -> BoardReport;
+    /// The report on a node's board.
+    View GET "/bramble/nodes/{id}/board" node_board(id) -> BoardReport;
+    /// The conditions of the whole cluster, the most serious first. Without a leader, only the board's own.
+    View GET "/bramble/conditions" conditions() -> Vec<Condition>;
+    /// The entries of all boards that answer. Times are written as for `docker events`. `logs` needs the role admin.
+    View GET "/bramble/history"
+        history(; since: Option<&str>, until: Option<&str>, board: Option<&str>, service: Option<&str>, logs: bool, limit: Option<usize>)
+        -> HistoryPage;
+    /// What the board's discovery sources see.
+    View GET "/bramble/discovery" discovery_sources() -> Vec<DiscoverySource>;
+    /// Measures a part of the board: `hardware`, `clock`, `paths`, or `image` with a name.
+    Admin POST "/bramble/board/checkup" checkup(; part: &str, name: Option<&str>) -> Value;
+    /// The same on a node's board.
+    Admin POST "/bramble/nodes/{id}/checkup" node_checkup(id; part: &str, name: Option<&str>) -> Value;
+    /// Has a board's LED blink for 30 seconds.
+    Admin POST "/bramble/nodes/{id}/blink" blink(id) -> ();
+    /// Restarts a board.
+    Admin POST "/bramble/nodes/{id}/restart" restart(id) -> ();
+    /// Shuts a board down.
+    Admin POST "/bramble/nodes/{id}/shutdown" shut_down(id) -> ();
+    /// Whether the board can take over from the only manager. It needs no leader.
+    View GET "/bramble/takeover" takeover_status() -> TakeoverStatus;
+    /// Makes this standby the manager, and returns the status from before.
+    Admin POST "/bramble/takeover" take_over(; force: bool, accept_outdated: bool) -> TakeoverStatus;
+
+    // === System updates ===
+
+    /// The verified manifest of the bundle at a URL.
+    Admin GET "/bramble/board/update" bundle_manifest(; remote: &str) -> BundleManifest;
+    /// Installs the bundle in the body, or the one at `remote`, and restarts the board. Each line of the reply reports progress.
+    Admin POST "/bramble/nodes/{id}/update" install_bundle(id; remote: Option<&str>, bundle_version: Option<&str>) -> Value;
+    /// Verifies the bundle in the body, and keeps it on a board for an operation.
+    Admin POST "/bramble/nodes/{id}/bundle" keep_bundle(id) -> BundleManifest;
+
+    // === Operations ===
+
+    /// Running and recent operations, oldest first.
+    View GET "/bramble/operations" operations() -> Vec<Operation>;
+    /// The operation whose ID has this prefix.
+    View GET "/bramble/operations/{id}" operation(id) -> Operation;
+    /// Starts an operation. The client chooses an ID of 25 lowercase letters and digits, so that a retry starts no second one.
+    Admin PUT "/bramble/operations/{id}" start_operation(id) with (OperationSpec) -> ();
+    /// Has an operation undone.
+    Admin PUT "/bramble/operations/{id}/cancel" cancel_operation(id) -> ();
+
+    // === Apps ===
+
+    /// All apps, or the one with this name.
+    View GET "/bramble/applications" apps(; name: Option<&str>) -> Vec<AppStatus>;
+    /// Starts an app that is stopped.
+    Deploy PUT "/bramble/applications/{name}/start" start_app(name) -> ();
+    /// Stops an app's services.
+    Deploy PUT "/bramble/applications/{name}/stop" stop_app(name) -> ();
+    /// Ends the warnings about an app's protection.
+    Admin PUT "/bramble/applications/{name}/unprotect" unprotect_app(name) -> ();
+    /// Reviews a version of an app, and changes nothing.
+    Deploy PUT "/bramble/deployments/check" check_deployment() with (Deployment) -> DeploymentReview;
+    /// Commits a version of an app in one transaction.
+    Deploy POST "/bramble/deployments/create" deploy() with (Deployment) -> ();
+    /// The services that follow their images' tags.
+    View GET "/bramble/apps" image_updates() -> Vec<ImageUpdateStatus>;
+    /// One of these services.
+    View GET "/bramble/apps/{id}" image_update(id) -> ImageUpdateStatus;
+    /// Asks the service's registry now. Its error is part of the status.
+    Admin PUT "/bramble/apps/{id}/check" check_image(id) -> ImageUpdateStatus;
+    /// Forgets the service's failed update.
+    Admin PUT "/bramble/apps/{id}/dismiss" dismiss_update(id) -> ();
+
+    // === Storage ===
+
+    /// Which boards have which local volumes and folders.
+    View GET "/bramble/local-volumes" local_volumes() -> Vec<LocalVolume>;
+    /// Makes a node's copy of a local volume the valid one.
+    Admin PUT "/bramble/local-volumes/use" use_copy(; name: &str, node: &str) -> ();
+    /// Lets a local volume's services start without its lost copies.
+    Admin POST "/bramble/local-volumes/start-empty" start_empty(; name: &str) -> ();
+    /// The replicated volumes, each as its `Volume` and the `Reports` of its boards.
+    Admin GET "/bramble/volumes" replicated_volumes() -> Value;
+    /// Continues with a board's outdated copy of a replicated volume.
+    Admin POST "/bramble/volumes/{name}/accept-outdated" accept_outdated(name; board: &str) -> ();
+    /// The disks of all boards.
+    View GET "/bramble/disks" disks() -> DiskList;
+    /// The disks of the board that is asked.
+    View GET "/bramble/board/disks" board_disks() -> Vec<DataDisk>;
+    /// Acts on a disk of the board that is asked.
+    Admin POST "/bramble/board/disks/{disk}" change_disk(disk) with (DiskAction) -> ();
+    /// Acts on a disk of a node's board.
+    Admin POST "/bramble/nodes/{id}/disks/{disk}" change_node_disk(id, disk) with (DiskAction) -> ();
+
+    // === Backups ===
+
+    /// The secret of the first place, or of the place `second`, with its data.
+    Admin GET "/bramble/backup" backup_place(; place: Option<&str>) -> Secret;
+    /// Sets the place whose secret has this name, and keeps its schedule.
+    Admin POST "/bramble/backup" set_backup_place() with (SecretSpec) -> ();
+    /// Has the board perform an `Action` on a `Repository` with its `Key`. Lines of the reply report progress, and the last one the result.
+    Admin POST "/bramble/board/backup" backup_work() with (Value) -> Value;
+    /// Makes the board the manager of a saved cluster, and returns the operation that brings the rest back.
+    Admin POST "/bramble/board/restore-cluster" restore_cluster() with (RestoreClusterRequest) -> OperationId;
+
+    // === Settings ===
+
+    /// The floating address as the board sees it, also without a quorum.
+    View GET "/bramble/address" floating_address() -> FloatingStatus;
+    /// Sets the floating address to an IPv4 address, or to `dhcp`. 400 if it is in another subnet, 409 if it is in use.
+    Admin PUT "/bramble/address" set_floating_address(; setting: &str) -> FloatingStatus;
+    /// Removes the floating address.
+    Admin DELETE "/bramble/address" remove_floating_address() -> FloatingStatus;
+    /// The routes and their certificates.
+    View GET "/bramble/https" https() -> HttpsStatus;
+    /// Has the cluster order certificates from an ACME server.
+    Admin PUT "/bramble/https/acme" set_acme() with (AcmeSettings) -> ();
+    /// Ends the orders.
+    Admin DELETE "/bramble/https/acme" stop_acme() -> ();
+    /// Replaces the local authority and its certificates.
+    Admin POST "/bramble/https/authority/replace" replace_authority() -> ();
+    /// Replaces a certificate now.
+    Admin POST "/bramble/https/certificates/{name}/renew" renew_certificate(name) -> ();
+    /// The alerts and their targets, without URLs and logins.
+    View GET "/bramble/alerts" alerts() -> AlertStatus;
+    /// Changes the options that are given.
+    Admin PUT "/bramble/alerts/settings" set_alert_options() with (AlertOptions) -> ();
+    /// Adds or replaces a target.
+    Admin PUT "/bramble/alerts/targets/{name}" set_alert_target(name) with (AlertTarget) -> ();
+    /// Removes a target.
+    Admin DELETE "/bramble/alerts/targets/{name}" remove_alert_target(name) -> ();
+    /// Sends a test to one target. A failure is part of the reply.
+    Admin POST "/bramble/alerts/targets/{name}/test" test_alert_target(name) -> Vec<TestResult>;
+    /// Sends a test to all targets, and to the ping's server.
+    Admin POST "/bramble/alerts/test" test_alerts() -> Vec<TestResult>;
+    /// Has the leader ping a URL regularly.
+    Admin PUT "/bramble/alerts/ping" set_ping() with (AlertPing) -> ();
+    /// Ends the ping.
+    Admin DELETE "/bramble/alerts/ping" stop_ping() -> ();
+    /// Adds or replaces the cluster's login to a registry.
+    Deploy PUT "/bramble/logins/{registry}" set_login(registry) with (RegistryLogin) -> ();
+
+    // === Access ===
+
+    /// The client certificates that have not expired.
+    Admin GET "/bramble/contexts" contexts() -> Vec<Grant>;
+    /// Issues a client certificate.
+    Admin POST "/bramble/contexts" create_context() with (ContextRequest) -> ClientCredentials;
+    /// Revokes the client certificate whose ID has this prefix.
+    Admin DELETE "/bramble/contexts/{id}" revoke_context(id) -> ();
+    /// The join key, the unlock key, and the nodes that lack the current keys.
+    Admin GET "/bramble/keys" keys() -> KeyStatus;
+    /// Replaces the join key, or with `all` every key. That ends the client's own certificate too.
+    Admin POST "/bramble/keys/rotate" rotate_keys(; all: bool) -> KeyStatus;
+}

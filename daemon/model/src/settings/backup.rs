@@ -1,0 +1,59 @@
+//! A place of backups: its settings, and the state that the leader notes beside them. The first place has the schedule of both.
+
+use super::{Audience, Row, Setting, Value, table};
+use crate::{BackupPlace, Hidden, Labels, SecretSpec, Timestamp};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+
+table! {
+    /// The repository's location. A URL may contain its server's password.
+    REPOSITORY: String = "bramble.backup.repository", Admins;
+    /// The schedule, as cron has it.
+    SCHEDULE: String = "bramble.backup.schedule", Users;
+    /// The number of days that are kept.
+    KEEP: usize = "bramble.backup.keep", Users;
+    /// The ID of the repository that was last seen there.
+    ID: String = "bramble.backup.id", Users;
+    /// The time of another cluster's last backup there, until a user decides that this cluster's backups go there too.
+    FOREIGN: String = "bramble.backup.foreign", Users;
+    /// The time at which the last scheduled backup began.
+    LAST: Timestamp = "bramble.backup.last", Users;
+    /// Set from the beginning of a scheduled backup to its end.
+    UNFINISHED: bool = "bramble.backup.unfinished", Users;
+    /// The reason why the last scheduled backup failed.
+    FAILED: String = "bramble.backup.failed", Users;
+    /// The number of its attempts that have failed.
+    FAILURES: usize = "bramble.backup.failures", Users;
+    /// The damage that the last check has found.
+    DAMAGED: String = "bramble.backup.damaged", Users;
+}
+
+/// The secret of a place. Its data are the repository's key and, on a second line, the server's credentials.
+pub fn secret(place: BackupPlace, labels: Labels, key: &str, access: &serde_json::Value) -> SecretSpec {
+    let data = match access.is_null() {
+        true => key.to_owned(),
+        false => format!("{key}\n{access}"),
+    };
+    SecretSpec {
+        name: place.secret().to_owned(),
+        labels: Some(labels),
+        data: Some(Hidden::new(BASE64_STANDARD.encode(data))),
+        ..SecretSpec::default()
+    }
+}
+
+/// The key and the server's credentials in a place's secret.
+pub fn key_and_access(secret: &SecretSpec) -> Option<(String, serde_json::Value)> {
+    let data = BASE64_STANDARD.decode(secret.data.as_ref()?.reveal()).ok()?;
+    let text = String::from_utf8(data).ok()?;
+    let (key, access) = text.split_once('\n').unwrap_or((&text, ""));
+    Some((key.to_owned(), serde_json::from_str(access).unwrap_or_default()))
+}
+
+/// The time of day and the zone of a schedule such as `CRON_TZ=Europe/Rome 0 3 * * *`; none unless it has this form.
+pub fn daily(schedule: &str) -> Option<(String, &str)> {
+    let words: Vec<&str> = schedule.strip_prefix("CRON_TZ=")?.split(' ').collect();
+    let [zone, minute, hour, "*", "*", "*"] = words[..] else {
+        return None;
+    };
+    Some((format!("{hour:0>2}:{minute:0>2}"), zone))
+}
