@@ -3,6 +3,8 @@
 //! [`read_json`] distinguishes a damaged file from a missing one, as callers treat them differently. This crate must not know what is in the
 //! files.
 
+pub mod journal;
+
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fs::{File, Permissions};

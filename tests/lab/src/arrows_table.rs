@@ -109,7 +109,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("plan", &["model", "spec", "state"]),
     ("rpc", &["admission", "model", "pki"]),
     ("state", &["model"]),
-    ("store", &["model", "state"]),
+    ("store", &["atomicfile", "model", "state"]),
     // api
     ("builder", &["client", "httpd", "images", "model", "server"]),
     ("containers", &["controlapi", "exec", "model", "spec"]),

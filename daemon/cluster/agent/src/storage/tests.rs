@@ -130,7 +130,10 @@ fn a_change_writes_its_own_size_and_survives_a_crash() {
     storage.write(&[TaskChange::Gone("a".into())]).unwrap();
     storage.keep_network_map(networks(201)).unwrap();
     assert!(read("tasks.redb") == database);
-    assert_eq!(read("tasks.journal").len() - journal, 3 * super::journal::BLOCK);
+    assert_eq!(
+        read("tasks.journal").len() - journal,
+        3 * atomicfile::journal::BLOCK
+    );
     drop(storage);
     // From the journal, and then from the database.
     for _ in 0..2 {
