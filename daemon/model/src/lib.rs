@@ -51,6 +51,7 @@ mod disk;
 pub mod distribution;
 mod driver;
 pub mod dual_stack;
+pub mod duration;
 mod endpoint;
 pub mod errdefs;
 mod event;

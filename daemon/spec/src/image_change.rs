@@ -1,6 +1,6 @@
 //! `--change` of `docker import` and `docker commit`: Dockerfile instructions that modify an image's config.
 
-use crate::timestamp::duration;
+use model::duration;
 use model::errdefs::Error;
 use serde_json::{Value, json};
 use std::iter::Peekable;
@@ -221,7 +221,7 @@ fn health_check(text: &str) -> Option<Value> {
     while let Some(options) = rest.strip_prefix("--") {
         let (option, after) = options.split_once(char::is_whitespace)?;
         let (name, value) = option.split_once('=')?;
-        let time = || i64::try_from(duration(value)?.as_nanos()).ok();
+        let time = || i64::try_from(duration::parse_go(value)?.as_nanos()).ok();
         let (field, number) = match name {
             "interval" => ("Interval", time()?),
             "timeout" => ("Timeout", time()?),

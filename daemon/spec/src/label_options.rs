@@ -256,8 +256,7 @@ fn strategy(text: &str) -> Result<Strategy, String> {
 
 /// `90s`, `1h30m`
 fn limit(text: &str) -> Result<SignedDuration, String> {
-    let limit = text.parse::<SignedDuration>().ok();
-    limit
+    model::duration::parse(text)
         .filter(|limit| (SignedDuration::from_secs(1)..=SignedDuration::from_hours(24)).contains(limit))
         .ok_or_else(|| format!("invalid duration {text}: expected one second to one day, such as 90s or 10m"))
 }

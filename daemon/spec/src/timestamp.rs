@@ -1,37 +1,15 @@
 //! Points in time as people write them for Docker: `10m`, `2024-01-31`, `1700000000`.
 
 use jiff::civil::DateTime;
-use jiff::{SignedDuration, Timestamp, ZonedDateTime};
+use jiff::{Timestamp, ZonedDateTime};
 
 /// Reads how long ago something was (`1h30m`), seconds since 1970 with or without a fraction, or a date. That may have a time,
 /// and both a zone; otherwise midnight is meant, and the zone of `now`. None if it is none of them.
 pub fn timestamp(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
-    duration(text)
+    model::duration::parse_go(text)
         .and_then(|ago| now.timestamp().checked_sub(ago).ok())
         .or_else(|| since_1970(text))
         .or_else(|| dated(text, now))
-}
-
-/// Reads Go's way of writing a duration and no other: what is pruned up to a time that was misread is gone.
-pub(crate) fn duration(text: &str) -> Option<SignedDuration> {
-    let is_number = |c: char| c.is_ascii_digit() || c == '.';
-    let (mut seconds, mut rest) = (0.0, Some(text).filter(|text| !text.is_empty())?);
-    while !rest.is_empty() {
-        let (number, after) = rest.split_at(rest.find(|c: char| !is_number(c))?);
-        let (unit, after) = after.split_at(after.find(is_number).unwrap_or(after.len()));
-        let length = match unit {
-            "h" => 3600.0,
-            "m" => 60.0,
-            "s" => 1.0,
-            "ms" => 1e-3,
-            "us" | "µs" => 1e-6,
-            "ns" => 1e-9,
-            _ => return None,
-        };
-        seconds += number.parse::<f64>().ok()? * length;
-        rest = after;
-    }
-    SignedDuration::try_from_secs_f64(seconds).ok()
 }
 
 /// Reads seconds since 1970. They may be negative: Go's programs write their zero time, of the year 1, where they want all there is.

@@ -5,7 +5,6 @@ use crate::terminal::show_progress;
 use anyhow::ensure;
 use clap::{Args, Subcommand, ValueEnum};
 use client::ApiClient;
-use http::Method;
 use jiff::SignedDuration;
 use model::alert::{
     AlertOptions, AlertPing, AlertStatus, AlertTarget, ChatService, DeliveryFailure, PING, TargetKind,
@@ -13,7 +12,6 @@ use model::alert::{
 };
 use model::api;
 use model::{Hidden, first_names};
-use serde_json::{Value, to_value};
 use std::path::{Path, PathBuf};
 
 pub(crate) const EXAMPLES: &str = "\
@@ -135,7 +133,7 @@ fn name(text: &str) -> Result<String, String> {
 }
 
 fn seconds(text: &str) -> Result<u32, String> {
-    let time = text.parse::<SignedDuration>().ok();
+    let time = model::duration::parse(text);
     let seconds = time.and_then(|time| time.as_secs().try_into().ok());
     seconds.ok_or_else(|| "expected a time such as 90s, 5m or 1h".to_owned())
 }

@@ -50,12 +50,8 @@ const DEFAULT_STARTS: usize = 3;
 
 /// Converts days and weeks to hours, the largest unit of Docker's durations.
 fn in_hours(time: &str) -> String {
-    let convert = |(unit, hours): (char, u64)| {
-        let count: u32 = time.strip_suffix(unit)?.parse().ok()?;
-        Some(format!("{}h", u64::from(count) * hours))
-    };
-    let converted = [('d', 24), ('w', 7 * 24)].into_iter().find_map(convert);
-    converted.unwrap_or_else(|| time.to_owned())
+    let long = model::duration::parse(time).filter(|_| time.contains(['d', 'w']));
+    long.map_or_else(|| time.to_owned(), |long| format!("{long:#}").replace(' ', ""))
 }
 
 impl History {

@@ -108,9 +108,7 @@ impl UpdatePolicy {
 
 /// `90s`, `12h`, `3d`
 fn duration(text: &str) -> Result<SignedDuration, String> {
-    let days = text.strip_suffix('d').and_then(|days| days.parse::<u16>().ok());
-    let days = days.map(|days| SignedDuration::from_hours(24 * i64::from(days)));
-    days.or_else(|| text.parse().ok())
+    model::duration::parse(text)
         .filter(|duration| (SignedDuration::from_secs(1)..=MAX_DURATION).contains(duration))
         .ok_or_else(|| format!("invalid duration {text}: expected one second to 365 days, such as 12h or 3d"))
 }

@@ -2,7 +2,6 @@
 
 use crate::api::{members, text};
 use crate::problem::Severity;
-use jiff::SignedDuration;
 use serde_json::Value as Json;
 
 /// Converts a value of Compose into one of the Engine API.
@@ -156,8 +155,7 @@ pub(super) fn number(value: Json) -> Json {
 }
 
 fn nanoseconds(value: Json) -> Json {
-    let duration = text(&value).parse::<SignedDuration>().ok();
-    duration
+    model::duration::parse(text(&value))
         .and_then(|duration| i64::try_from(duration.as_nanos()).ok())
         .map_or(value, Json::from)
 }

@@ -54,7 +54,7 @@ impl Options {
 pub fn parse_duration(text: &str) -> Option<Duration> {
     match text.parse() {
         Ok(seconds) => Some(Duration::from_secs(seconds)),
-        Err(_) => text.parse::<jiff::SignedDuration>().ok()?.try_into().ok(),
+        Err(_) => model::duration::parse(text)?.try_into().ok(),
     }
 }
 
