@@ -48,6 +48,7 @@ pub mod networks;
 pub mod node_images;
 pub mod nodes;
 pub mod operations;
+pub mod polls;
 mod port_ranges;
 mod public_view;
 mod registry_logins;

@@ -5,7 +5,7 @@
 
 use super::dispatcher::Dispatcher;
 use crate::Backend;
-use controlapi::alerts::Observation;
+use controlapi::alerts::{Leadership, Observation, without_leader};
 use futures::future::join_all;
 use model::alert::{AlertFallback, AlertLog};
 use model::{Subject, Timestamp};
@@ -81,7 +81,7 @@ async fn watch_leader(node: &Node, mut state: Option<Saved>, file: &watch::Sende
     }
 }
 
-/// Finds out whether this board has to report that it has no leader. Withdraws an alert that another board sends instead.
+/// Finds out whether this board has to report that it has no leader.
 async fn observe(node: &Node, Saved { fallback, log }: &mut Saved) -> Observation {
     let mut seen = Observation {
         now: Timestamp::now(),
@@ -91,32 +91,23 @@ async fn observe(node: &Node, Saved { fallback, log }: &mut Saved) -> Observatio
     let Some(rank) = fallback.senders.iter().position(|board| board.id == own_id) else {
         return seen;
     };
-    let mut is_responsible = false;
+    let mut answered = None;
     if !has_leader(node) {
-        let answers = join_all(fallback.senders.iter().map(|board| answers(node, board))).await;
-        is_responsible = !answers[..rank].contains(&true);
-        let is_open = log.alerts.iter().any(|alert| alert.resolved_at.is_none());
-        // The probes take seconds, and an election may have ended meanwhile.
-        if (is_responsible || is_open) && !has_leader(node) {
-            let silent = fallback
-                .senders
-                .iter()
-                .zip(answers)
-                .filter(|(_, answers)| !answers);
-            let silent: Vec<String> = silent.map(|(board, _)| board.name.clone()).collect();
-            let board = fallback.senders[rank].clone();
-            seen.conditions = vec![Observation::no_leader(board, &silent, &node.conditions.list())];
-        }
+        answered = Some(join_all(fallback.senders.iter().map(|board| answers(node, board))).await);
     }
-    // After an outage of the switch, every board has an alert that no target got. Only the new leader keeps its own.
-    if has_leader(node) {
-        is_responsible = node.leader() == Some(own_id);
-    }
-    if !is_responsible {
-        let targets = log.targets.len();
-        log.alerts
-            .retain(|alert| alert.resolved_at.is_some() || alert.unsent.len() < targets);
-    }
+    // The probes take seconds, and an election may have ended meanwhile.
+    let leadership = match answered.filter(|_| !has_leader(node)) {
+        Some(answers) => Leadership::Missing(answers),
+        None if node.leader() == Some(own_id) => Leadership::Own,
+        None => Leadership::Other,
+    };
+    seen.conditions.extend(without_leader(
+        &fallback.senders,
+        rank,
+        &leadership,
+        &node.conditions.list(),
+        log,
+    ));
     seen
 }
 

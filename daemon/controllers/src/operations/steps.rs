@@ -6,7 +6,7 @@
 use super::receive::Staged;
 use crate::Backend;
 use futures::StreamExt as _;
-use model::{Action, Operation, OperationId, OperationState, Progress, StepEvent, StepOutput, StepRequest};
+use model::{Action, Operation, OperationId, Progress, StepEvent, StepOutput, StepRequest};
 use parking_lot::Mutex;
 use runtime::Held;
 use server::Error;
@@ -18,7 +18,7 @@ use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::Instant;
 use tokio_stream::wrappers::WatchStream;
 use tokio_util::sync::CancellationToken;
-use volumes::Side;
+use volumes::move_decisions::commits_alone;
 
 /// Operations whose last step is remembered.
 const MAX_SLOTS: usize = 128;
@@ -211,18 +211,9 @@ impl Backend {
         };
         let me = self.node.identity.borrow().node_id().to_owned();
         for id in open {
-            let committed = match known.iter().find(|operation| operation.id == id) {
-                Some(Operation { status, .. }) => {
-                    let mut nodes = status.remaining.iter().filter_map(|step| step.node.as_ref());
-                    if !status.state.has_ended() || nodes.any(|node| node.as_str() == me) {
-                        continue;
-                    }
-                    status.state == OperationState::Done
-                }
-                // Both sides keep their files, and the store says which ones count.
-                None => journals
-                    .get(&id)
-                    .is_some_and(|journal| journal.side == Side::Arriving { is_complete: true }),
+            let status = known.iter().find(|one| one.id == id).map(|one| &one.status);
+            let Some(committed) = commits_alone(status, journals.get(&id), &me) else {
+                continue;
             };
             tracing::info!(operation = %id, committed, "settling a volume transfer that the leader no longer tracks");
             self.settle_alone(id, committed).await;

@@ -210,18 +210,9 @@ async fn recognize(backend: &Backend) {
             continue;
         }
         let volumes = backend.local_volumes().await;
-        let copies = volumes.into_iter().flat_map(|volume| volume.copies);
-        let peers = backend.peers();
-        let answers = peers
-            .call_all(Node::is_trusted, calls::disks(), SEARCH_INTERVAL)
-            .await;
-        let elsewhere = answers.into_iter().filter_map(|(_, disks)| disks.ok()).flatten();
-        let recorded = elsewhere
-            .filter(|disk| disk.path.is_some())
-            .filter_map(|disk| disk.name);
         backend
             .disks
-            .set_known(copies.filter_map(|copy| copy.data_disk).chain(recorded).collect());
+            .set_known(disks::known_to_cluster(volumes, disks_elsewhere(backend).await));
         tokio::select! {
             () = changes.next() => {}
             () = sleep(delay.advance()) => {}
@@ -240,18 +231,25 @@ async fn forget_moved(backend: &Backend) {
             continue;
         }
         sleep(SEARCH_INTERVAL).await;
-        let answers = backend
-            .peers()
-            .call_all(Node::is_trusted, calls::disks(), SEARCH_INTERVAL)
-            .await;
-        let elsewhere = answers.into_iter().filter_map(|(_, disks)| disks.ok()).flatten();
-        let has_moved = |disk: &DataDisk| {
-            disk.state == DiskState::InUse && missing.iter().any(|own| own.name == disk.name)
-        };
-        for disk in elsewhere.filter(has_moved).collect::<Vec<_>>() {
+        let elsewhere = disks_elsewhere(backend).await;
+        missing.retain(|disk| disks::has_moved(disk, &elsewhere));
+        for disk in missing {
             if let Err(error) = backend.disks.act(disk.id(), DiskAction::Forget).await {
                 tracing::debug!(%error, "forgetting a disk that is on another board failed, retrying");
             }
         }
     }
+}
+
+/// The disks of the trusted boards that answer.
+async fn disks_elsewhere(backend: &Backend) -> Vec<DataDisk> {
+    let peers = backend.peers();
+    let answers = peers
+        .call_all(Node::is_trusted, calls::disks(), SEARCH_INTERVAL)
+        .await;
+    answers
+        .into_iter()
+        .filter_map(|(_, disks)| disks.ok())
+        .flatten()
+        .collect()
 }

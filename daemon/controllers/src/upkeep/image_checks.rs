@@ -1,11 +1,9 @@
 //! On the leader, polls the tags that services follow, and reports the answers to the planner.
 
 use crate::Backend;
-use controlapi::ClusterView;
 use manager::Manager;
 use model::errdefs::Error;
-use model::{Service, UPDATE_LABEL, tag_and_digest};
-use spec::LabelOptions;
+use model::{Service, tag_and_digest};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,7 +42,7 @@ async fn poll(backend: &Arc<Backend>, manager: &Manager) {
         reports.mark_unchanged();
         checks.retain(|_, check| !check.is_finished());
         let mut pause = None;
-        for (wait, service) in schedule(&manager.seen()) {
+        for (wait, service) in controlapi::polls::tags(&manager.seen()) {
             pause = Some(wait.min(pause.unwrap_or(MAX_PAUSE)));
             if wait.is_zero() {
                 let registry = service.spec.registry().to_owned();
@@ -62,28 +60,6 @@ async fn poll(backend: &Arc<Backend>, manager: &Manager) {
             () = sleep(pause.unwrap_or_default().saturating_sub(MIN_PAUSE)), if pause.is_some() => {}
         }
     }
-}
-
-/// The services to poll, each with the time until its next check. The service with the oldest answer comes first.
-fn schedule(cluster: &ClusterView) -> Vec<(Duration, Arc<Service>)> {
-    if cluster.reports.leader.is_none() {
-        return Vec::new();
-    }
-    let mut by_age = BTreeMap::new();
-    let services = cluster.view.services();
-    for service in services.filter(|service| service.spec.labels.contains_key(UPDATE_LABEL)) {
-        let (policy, image) = (
-            LabelOptions::checked(&service.spec.labels).update,
-            service.spec.image(),
-        );
-        if policy.is_on() && tag_and_digest(image).is_some() {
-            let last = cluster.reports.image_checks.get(&service.id);
-            let last = last.filter(|last| last.image == image);
-            let wait = last.map_or(Duration::ZERO, |last| policy.next_check(last, cluster.now));
-            by_age.insert((last.map(|last| last.at), &service.id), (wait, service.clone()));
-        }
-    }
-    by_age.into_values().collect()
 }
 
 impl Backend {

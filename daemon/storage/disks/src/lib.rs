@@ -24,7 +24,7 @@ mod mount;
 mod rules;
 mod smart;
 
-pub use rules::conditions;
+pub use rules::{conditions, has_moved, known_to_cluster};
 
 use device::Device;
 use driver::{Driver, Request};

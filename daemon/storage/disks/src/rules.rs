@@ -6,8 +6,10 @@ use crate::device::Activity;
 use crate::known::Record;
 use fsutil::space::Space;
 use model::{
-    Condition, ConditionKind, DataDisk, DiskAction, DiskState, Severity, first_names, size_in_words,
+    Condition, ConditionKind, DataDisk, DiskAction, DiskState, LocalVolume, Severity, first_names,
+    size_in_words,
 };
+use std::collections::BTreeSet;
 
 /// A smaller disk is hardly worth a file system, and may be the boot loader of a gadget.
 const MIN_SIZE: u64 = 64 << 20;
@@ -129,6 +131,22 @@ fn space_condition(disk: &DataDisk) -> Option<Condition> {
     (space.free < space.reserve()).then_some(condition)
 }
 
+/// The names of the data disks that belong to the cluster: the store has volumes on them, or another board has them on record.
+pub fn known_to_cluster(volumes: Vec<LocalVolume>, elsewhere: Vec<DataDisk>) -> BTreeSet<String> {
+    let copies = volumes.into_iter().flat_map(|volume| volume.copies);
+    let recorded = elsewhere
+        .into_iter()
+        .filter(|disk| disk.path.is_some())
+        .filter_map(|disk| disk.name);
+    copies.filter_map(|copy| copy.data_disk).chain(recorded).collect()
+}
+
+/// True if a board may forget its disk: the disk is not plugged in there, and another board uses it.
+pub fn has_moved(own: &DataDisk, elsewhere: &[DataDisk]) -> bool {
+    let uses_it = |other: &DataDisk| other.state == DiskState::InUse && other.name == own.name;
+    own.device.is_none() && elsewhere.iter().any(uses_it)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -156,6 +174,37 @@ mod tests {
             state,
             ..DataDisk::default()
         }
+    }
+
+    #[test]
+    fn a_missing_disk_is_forgotten_only_once_another_board_uses_it() {
+        for state in STATES {
+            assert_eq!(
+                has_moved(&disk(Missing), &[disk(state)]),
+                state == InUse,
+                "{state:?}"
+            );
+        }
+        let another = DataDisk {
+            name: Some("disk-00000002".to_owned()),
+            ..disk(InUse)
+        };
+        assert!(!has_moved(&disk(Missing), &[another]));
+        assert!(
+            !has_moved(&disk(Ejected), &[disk(InUse)]),
+            "the other board has a clone"
+        );
+    }
+
+    #[test]
+    fn a_disk_that_another_board_merely_sees_is_not_known_to_the_cluster() {
+        let seen = DataDisk {
+            path: None,
+            ..disk(OtherCluster)
+        };
+        assert!(known_to_cluster(Vec::new(), vec![seen]).is_empty());
+        let known = known_to_cluster(Vec::new(), vec![disk(Missing)]);
+        assert_eq!(Vec::from_iter(known), ["disk-00000001"]);
     }
 
     #[test]

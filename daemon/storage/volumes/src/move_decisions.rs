@@ -3,9 +3,9 @@
 //! The files are copied while programs write, until little is left. Then the containers are stopped, and copies follow until nothing has
 //! changed.
 
-use super::VolumeError;
+use super::{Journal, Side, VolumeError};
 use fsutil::space::Space;
-use model::Volume;
+use model::{OperationState, OperationStatus, Volume};
 
 /// The maximum number of copy passes while programs are writing.
 const COPIES_IN_USE: usize = 4;
@@ -68,10 +68,67 @@ pub fn check_name(volumes: &[Volume], name: &str, board: &str) -> Result<(), Vol
     }
 }
 
+/// Whether a board commits a transfer by itself, or undoes it; none while the leader still settles it. `status` is that of the transfer's
+/// operation, if the leader knows it.
+pub fn commits_alone(
+    status: Option<&OperationStatus>,
+    journal: Option<&Journal>,
+    own_node: &str,
+) -> Option<bool> {
+    let Some(status) = status else {
+        // Both sides keep their files, and the store says which ones count.
+        return Some(journal.is_some_and(|journal| journal.side == Side::Arriving { is_complete: true }));
+    };
+    let mut nodes = status.remaining.iter().filter_map(|step| step.node.as_ref());
+    let is_tracked = !status.state.has_ended() || nodes.any(|node| node.as_str() == own_node);
+    (!is_tracked).then_some(status.state == OperationState::Done)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::VolumeStatus;
+    use model::{Action, Step, VolumeStatus};
+
+    #[test]
+    fn a_board_settles_a_transfer_only_once_the_leader_has_no_step_for_it() {
+        let decide = |state, waiting: &str| {
+            let remaining = vec![Step::on(&waiting.into(), Action::Settle { committed: true })];
+            let status = OperationStatus {
+                state,
+                remaining,
+                ..OperationStatus::default()
+            };
+            commits_alone(Some(&status), None, "own")
+        };
+        assert_eq!(decide(OperationState::Running, "other"), None);
+        assert_eq!(decide(OperationState::Done, "own"), None);
+        assert_eq!(decide(OperationState::Done, "other"), Some(true));
+        assert_eq!(decide(OperationState::Failed, "other"), Some(false));
+    }
+
+    #[test]
+    fn without_its_operation_only_a_complete_arrival_is_committed() {
+        let decide = |side| {
+            commits_alone(
+                None,
+                Some(&Journal {
+                    volumes: Vec::new(),
+                    side,
+                }),
+                "own",
+            )
+        };
+        assert_eq!(decide(Side::Arriving { is_complete: true }), Some(true));
+        assert_eq!(decide(Side::Arriving { is_complete: false }), Some(false));
+        assert_eq!(
+            decide(Side::Leaving {
+                is_replicated: false,
+                stopped: Vec::new()
+            }),
+            Some(false)
+        );
+        assert_eq!(commits_alone(None, None, "own"), Some(false));
+    }
 
     #[test]
     fn copies_are_made_until_programs_stop_for_a_moment_only() {

@@ -8,11 +8,13 @@
 //! into one message, so an outage of any length ends with one message.
 
 mod delivery;
+mod leaderless;
 mod message;
 mod requests;
 mod rules;
 
 pub use delivery::{Receipt, record_delivery, record_failure};
+pub use leaderless::{Leadership, without_leader};
 pub use message::{message, test_message};
 pub use requests::AlertChange;
 pub use rules::{Observation, Timers};
