@@ -1,34 +1,33 @@
 //! Wires the daemon's parts together, and shuts them down in order.
 //!
 //! ```text
-//!  sensors ─┐                     ┌─ servers: other boards, the Engine API
-//!  engine ──┼──→ the node's life ─┼─ hardware: LED and watchdog
-//!  survey ──┘                     └─ addresses, routes, mDNS, discovery sources
+//!  sensors ─┐
+//!  engine ──┼──→ the node's life ─┬─ servers: other boards, the Engine API
+//!  survey ──┘                     └─ the board's loops
 //! ```
 //! The node's lifecycle decides when the daemon exits. Everything else is in [`Tasks`], and must not end earlier.
 
 mod engine;
-mod hardware;
+mod loops;
 mod servers;
 mod signals;
 mod web_page;
 
-use crate::free_memory;
 use appliance::board::Files;
 use appliance::conditions::BoardConditions;
 use appliance::sensors::Sensors;
 use controllers::Backend;
-use dataplane::Network;
+use controllers::loops::Loops;
 use discovery::Discovery;
-use drbd::Replicated;
+use futures::FutureExt;
 use history::History;
+use node::Life;
 use node::addresses::Watcher;
 use node::daemon_tasks::Tasks;
 use node::life::{Inputs, Next};
 use node::settings::Config;
 use node::statedir::BoardIdentity;
 use node::survey::Survey;
-use node::{Life, floating, neighbours, routes};
 use servers::Sockets;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
@@ -74,29 +73,26 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
     let life = Life::open(own.clone(), addresses, board, inputs)?;
     let node = life.node().clone();
 
-    let backend = Backend::open(&config, node.clone(), runtime, engine, history).await;
+    let backend = Backend::open(&config, node, runtime, engine, history).await;
     let ended = CancellationToken::new();
-    controllers::upkeep::start(&backend, &mut tasks, &shutdown);
-    tasks.spawn_optional("free memory", free_memory::give_back(shutdown.clone()));
     sockets.serve(backend.clone(), &mut tasks, &shutdown, ended.clone());
-    let checking = check_paths(backend.clone(), network.clone(), replicated, shutdown.clone());
-    tasks.spawn("paths", checking);
-    hardware::start(&config, backend, &mut tasks, &shutdown);
-    tasks.spawn("sensors", sensors.follow(shutdown.clone()));
-    tasks.spawn("addresses", watcher.follow(node.others(), shutdown.clone()));
-    tasks.spawn(
-        "floating address",
-        floating::follow(node.clone(), shutdown.clone()),
-    );
-    let routing = routes::follow(node.clone(), network, shutdown.clone());
-    tasks.spawn("routes", routing);
-    tasks.spawn_optional("mDNS rate limit", dataplane::limit_mdns(shutdown.clone()));
-    if let Some(sources) = sources {
-        tasks.spawn_optional("discovery sources", sources);
-    }
-    tasks.spawn(
-        "discovery",
-        neighbours::follow(node, discovery, page_port, shutdown.clone()),
+    let parts = loops::Parts {
+        sensors,
+        addresses: watcher,
+        network,
+        replicated,
+        discovery,
+        sources: sources.map(FutureExt::boxed),
+        page_port,
+    };
+    loops::start(
+        &mut Loops {
+            backend,
+            tasks: &mut tasks,
+            shutdown: shutdown.clone(),
+        },
+        &config,
+        parts,
     );
 
     let lived = run_node(life, &mut tasks, &shutdown).await;
@@ -108,17 +104,6 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
         Next::Stop => *signalled.borrow(),
         next => next,
     })
-}
-
-/// Checks the paths to boards behind routers, until shutdown.
-async fn check_paths(
-    backend: Arc<Backend>,
-    network: Network,
-    replicated: Replicated,
-    shutdown: CancellationToken,
-) {
-    let (boards, copies) = (|| backend.boards_that_are_up(), || replicated.awaited_peers());
-    node::paths::follow(backend.node.clone(), network, boards, copies, shutdown).await;
 }
 
 /// Runs the node until it exits, or shuts it down when one of the daemon's tasks has ended.

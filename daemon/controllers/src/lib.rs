@@ -2,7 +2,7 @@
 //!
 //! | module | work |
 //! |---|---|
-//! | [`upkeep`] | the list of loops that run without a request, and most of those loops |
+//! | [`upkeep`], [`loops`] | the loops that run without a request, and what wakes them |
 //! | `alerts` | sends alerts, with a leader or without |
 //! | `operations`, `backups` | perform the steps that the leader's plan names |
 //! | `backend` | answers the Engine API, as its [`server::Backend`] |
@@ -13,6 +13,7 @@ mod alerts;
 mod backend;
 mod backups;
 mod lines;
+pub mod loops;
 mod operations;
 pub mod upkeep;
 
@@ -43,6 +44,8 @@ pub struct Backend {
     pub runtime: Runtime,
     /// The board's data disks.
     disks: disks::Disks,
+    /// Volumes of disks whose names are taken on this board, each after the name of its disk.
+    disk_conflicts: watch::Sender<Vec<(String, String)>>,
     /// The agent's engine, which describes the board.
     engine: exec::Engine,
     /// The last events of the cluster.
@@ -51,6 +54,8 @@ pub struct Backend {
     cluster_info: CachedClusterInfo,
     /// Tells the leader's alerts that a user has tested the targets, and may have mended one.
     alerts_tested: tokio::sync::Notify,
+    /// The alerts' log of this board as a leader.
+    alert_logs: tokio::sync::Mutex<alerts::leader::Logs>,
     /// Cached conditions.
     condition_cache: conditions::Cache,
     /// The Engine API's socket, by which jobs of backups reach other boards.
@@ -91,6 +96,7 @@ impl Backend {
         .await;
         let backend = Arc::new_cyclic(|this| Self {
             disks,
+            disk_conflicts: watch::Sender::default(),
             this: this.clone(),
             node,
             runtime,
@@ -98,6 +104,7 @@ impl Backend {
             cluster_events: Arc::new(EventLog::with_limit(MAX_EVENTS)),
             cluster_info: CachedClusterInfo::default(),
             alerts_tested: tokio::sync::Notify::new(),
+            alert_logs: tokio::sync::Mutex::default(),
             condition_cache: conditions::Cache::default(),
             api_socket: config.api.clone(),
             image_cleanup: config.image_cleanup,

@@ -34,6 +34,7 @@ mod leader;
 pub mod life;
 pub mod listening;
 pub mod lock;
+pub mod loop_inputs;
 pub mod metrics;
 pub mod names;
 pub mod neighbours;

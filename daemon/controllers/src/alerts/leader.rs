@@ -11,6 +11,7 @@ use futures::FutureExt as _;
 use manager::Manager;
 use model::LastMessage;
 use model::alert::AlertLog;
+use node::loop_inputs::Inputs;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,31 +20,14 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The log, kept across terms: a manager with a failing card may lead again and again without ever committing it.
 #[derive(Default)]
-struct Logs {
+pub(crate) struct Logs {
     stored: AlertLog,
     current: AlertLog,
 }
 
 /// Sends whenever this board leads a quorum.
-pub async fn follow(backend: Arc<Backend>) {
-    let (mut managers, mut logs) = (backend.node.manager.clone(), Logs::default());
-    loop {
-        let manager = managers.borrow_and_update().clone();
-        let sending = async {
-            if let Some(manager) = manager {
-                follow_terms(&backend, &manager, &mut logs).await;
-            }
-            std::future::pending().await
-        };
-        tokio::select! {
-            changed = managers.changed() => if changed.is_err() { return },
-            () = sending => {}
-        }
-    }
-}
-
-/// Returns when the store is closed.
-async fn follow_terms(backend: &Backend, manager: &Manager, logs: &mut Logs) {
+pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs) {
+    let mut logs = backend.alert_logs.lock().await;
     let mut status = manager.store().status();
     while status
         .wait_for(|raft| raft.is_leader && raft.quorum)
@@ -52,22 +36,19 @@ async fn follow_terms(backend: &Backend, manager: &Manager, logs: &mut Logs) {
     {
         tokio::select! {
             () = status.wait_for(|raft| !(raft.is_leader && raft.quorum)).map(drop) => {}
-            () = lead(backend, manager, logs).boxed() => return,
+            () = lead(&backend, &manager, &mut logs, &mut inputs).boxed() => {}
         }
     }
 }
 
-/// Returns when the store is closed.
-async fn lead(backend: &Backend, manager: &Manager, logs: &mut Logs) {
-    let mut views = manager.store().watch();
+async fn lead(backend: &Backend, manager: &Manager, logs: &mut Logs, inputs: &mut Inputs) {
     let stored = alerts::log(&manager.store().view());
     if stored != logs.stored {
         (logs.current, logs.stored) = (stored.clone(), stored);
     }
     let (mut dispatcher, mut last_error) = (Dispatcher::default(), LastMessage::default());
     loop {
-        let settings = alerts::stored(&manager.store().view()).map(|stored| stored.spec.clone());
-        let is_on = settings.as_ref().is_some_and(|spec| spec.is_on());
+        let is_on = alerts::stored(&manager.store().view()).is_some_and(|stored| stored.spec.is_on());
         if is_on {
             step(backend, manager, &mut dispatcher, logs);
             match commit(manager, logs).await {
@@ -80,13 +61,11 @@ async fn lead(backend: &Backend, manager: &Manager, logs: &mut Logs) {
         } else {
             (dispatcher, *logs) = Default::default();
         }
-        let changed =
-            views.wait_for(|view| alerts::stored(view).map(|stored| &stored.spec) != settings.as_ref());
         tokio::select! {
-            is_open = changed.map(|changed| changed.is_ok()) => if !is_open { return },
-            () = dispatcher.wait(&mut logs.current), if is_on => {}
-            () = backend.alerts_tested.notified() => dispatcher.retry_now(),
-        }
+        () = inputs.changed() => {}
+                    () = dispatcher.wait(&mut logs.current), if is_on => {}
+                    () = backend.alerts_tested.notified() => dispatcher.retry_now(),
+                }
     }
 }
 

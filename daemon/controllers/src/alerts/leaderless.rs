@@ -9,6 +9,7 @@ use controlapi::alerts::{Leadership, Observation, without_leader};
 use futures::future::join_all;
 use model::alert::{AlertFallback, AlertLog};
 use model::{Subject, Timestamp};
+use node::loop_inputs::Inputs;
 use node::{Node, candidates};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
@@ -29,28 +30,32 @@ struct Saved {
     log: AlertLog,
 }
 
-/// Runs on every board.
-pub async fn follow(backend: Arc<Backend>) {
+/// Sends while this board is responsible, and keeps the file current.
+pub async fn follow(backend: Arc<Backend>, inputs: Inputs) {
     let path = backend.node.config.state_dir.join(FILE);
     let saved = load(path.clone()).await;
     let (file, contents) = watch::channel(saved.clone());
     tokio::select! {
-        () = watch_leader(&backend.node, saved, &file) => {}
+        () = watch_leader(&backend.node, inputs, saved, &file) => {}
         () = save(path, contents) => {}
     }
 }
 
-async fn watch_leader(node: &Node, mut state: Option<Saved>, file: &watch::Sender<Option<Saved>>) {
-    let (mut sessions, mut memberships) = (node.session_state.clone(), node.membership.clone());
+async fn watch_leader(
+    node: &Node,
+    mut inputs: Inputs,
+    mut state: Option<Saved>,
+    file: &watch::Sender<Option<Saved>>,
+) {
     let mut dispatcher = Dispatcher::default();
     loop {
-        let sent = sessions.borrow_and_update().alert_fallback.clone();
+        let sent = node.session_state.borrow().alert_fallback.clone();
         if let Some(sent) = &sent {
             let log = state.take().map(|state| state.log).unwrap_or_default();
             state = sent.clone().map(|fallback| Saved { fallback, log });
         }
         let is_member = {
-            let membership = memberships.borrow_and_update();
+            let membership = node.membership.borrow();
             membership.member && !membership.standalone
         };
         state = state.filter(|_| is_member);
@@ -69,14 +74,9 @@ async fn watch_leader(node: &Node, mut state: Option<Saved>, file: &watch::Sende
                 None => std::future::pending().await,
             }
         };
-        let other_fallback = async {
-            let changed = sessions.wait_for(|session| session.alert_fallback != sent);
-            changed.await.is_ok()
-        };
         tokio::select! {
             () = next_step => {}
-            is_open = other_fallback => if !is_open { return },
-            changed = memberships.changed() => if changed.is_err() { return },
+            () = inputs.changed() => {}
         }
     }
 }

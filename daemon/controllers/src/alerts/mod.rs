@@ -1,8 +1,8 @@
 //! Sends alerts and the ping. `controlapi::alerts` decides, and the crate `notifier` talks to the servers.
 
 mod dispatcher;
-pub(crate) mod leader;
-pub(crate) mod leaderless;
+pub mod leader;
+pub mod leaderless;
 
 use crate::Backend;
 use controlapi::alerts;

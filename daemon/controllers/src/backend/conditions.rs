@@ -4,6 +4,7 @@ use crate::Backend;
 use appliance::conditions::Source;
 use controlapi::conditions::{self, Unknown};
 use model::{Condition, ConditionKind, NodeId};
+use node::loop_inputs::Inputs;
 use node::statedir::set_aside::{self, Reason};
 use node::{LocalNodeState, Node, neighbours};
 use parking_lot::Mutex;
@@ -13,7 +14,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 /// For the leader's answer, and for the card. The docker command asks for `/info` before many other requests.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -21,8 +22,8 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_AGE: Duration = Duration::from_secs(3);
 /// The age up to which the leader's last answer stands in for a late answer. A busy leader is no reason for a warning.
 const MAX_STALE: Duration = Duration::from_secs(20);
-/// Between two checks of the card's files, and between two looks at the cluster for the LED.
-const CHECK_INTERVAL: Duration = Duration::from_secs(15);
+/// The polling interval of the LED while it shows another board's warning.
+const WARNING_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What a board keeps between two looks at the conditions.
 #[derive(Default)]
@@ -134,15 +135,15 @@ impl Backend {
     }
 
     /// Checks the card's files also while nobody asks this board: the leader shows what is found.
-    pub(crate) async fn check_files_regularly(self: Arc<Self>) {
+    pub async fn check_files_regularly(self: Arc<Self>, mut inputs: Inputs) {
         loop {
             self.check_files().await;
-            sleep(CHECK_INTERVAL).await;
+            inputs.changed().await;
         }
     }
 
     /// Tells the LED whether anything but this board has a warning. Ends when `elsewhere` has no receiver: the board has no LED.
-    pub async fn follow_warnings(self: Arc<Self>, elsewhere: watch::Sender<bool>) {
+    pub async fn follow_warnings(self: Arc<Self>, mut inputs: Inputs, elsewhere: watch::Sender<bool>) {
         loop {
             let (all, own_id) = (self.all_conditions().await, self.node.id());
             let is_elsewhere = |one: &Condition| one.is_warning() && !one.subject.is_own_board(&own_id);
@@ -151,7 +152,7 @@ impl Backend {
                 return;
             }
             // A warning ends soon after a start, or after somebody has followed its advice, and watches the LED.
-            sleep(if found { CHECK_INTERVAL / 3 } else { CHECK_INTERVAL }).await;
+            inputs.changed_or(found.then_some(WARNING_INTERVAL)).await;
         }
     }
 }

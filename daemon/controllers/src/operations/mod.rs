@@ -8,7 +8,7 @@
 mod followers;
 mod on_leader;
 mod receive;
-pub(crate) mod runner;
+pub mod runner;
 mod send;
 mod steps;
 mod system;

@@ -5,6 +5,7 @@ use containers::Cluster as _;
 use futures::StreamExt as _;
 use manager::Manager;
 use model::{Action, Hidden, Node, OperationId, Step, StepEvent, StepRequest};
+use node::loop_inputs::Inputs;
 use server::Error;
 use server::backend::Stream;
 use server::backend::operations::Operations as _;
@@ -20,31 +21,10 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// A step fails when its attempts have been interrupted for so long. A board that is down ends its step sooner, by the plan.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
-/// Runs steps whenever this board leads.
-pub(crate) async fn follow(backend: Arc<Backend>) {
-    let mut managers = backend.node.manager.clone();
-    loop {
-        let manager = managers.borrow_and_update().clone();
-        let running = async {
-            if let Some(manager) = manager {
-                run_steps(&backend, &manager).await;
-            }
-            std::future::pending().await
-        };
-        tokio::select! {
-            changed = managers.changed() => if changed.is_err() { return },
-            () = running => {}
-        }
-    }
-}
-
-/// Keeps one task for each current step, until the store is closed.
-async fn run_steps(backend: &Arc<Backend>, manager: &Manager) {
-    let (mut views, mut reports) = (manager.store().watch(), manager.reported());
+/// Keeps one task for each current step.
+pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs) {
     let mut tasks = BTreeMap::new();
     loop {
-        views.mark_unchanged();
-        reports.mark_unchanged();
         let steps = manager.open_steps();
         tasks.retain(|key, task: &mut AbortOnDropHandle<()>| steps.contains_key(key) && !task.is_finished());
         for (key, step) in steps {
@@ -52,10 +32,7 @@ async fn run_steps(backend: &Arc<Backend>, manager: &Manager) {
                 AbortOnDropHandle::new(tokio::spawn(run(backend.clone(), manager.clone(), key, step)))
             });
         }
-        tokio::select! {
-            changed = views.changed() => if changed.is_err() { return },
-            changed = reports.changed() => if changed.is_err() { return },
-        }
+        inputs.changed().await;
     }
 }
 

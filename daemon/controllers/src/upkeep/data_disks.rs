@@ -11,13 +11,13 @@ use model::{
     Backoff, Condition, ConditionKind, DataDisk, DiskAction, DiskState, LocalContainer, LocalState, Node,
 };
 use node::LocalNodeState;
+use node::loop_inputs::Inputs;
 use runtime::Held;
 use server::peers::calls;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 use tokio::time::sleep;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -26,37 +26,18 @@ const SEARCH_INTERVAL: Duration = Duration::from_secs(10);
 /// Between two questions about an unknown disk. The cluster may have no leader yet.
 const RECOGNITION: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
 
-/// Volumes of disks whose names are taken on this board, after the names of their disks.
-type Conflicts = watch::Sender<Vec<(String, String)>>;
-
-pub async fn follow(backend: Arc<Backend>) {
-    let conflicts = Conflicts::default();
-    futures::join!(
-        follow_cluster(&backend),
-        link_volumes(&backend, &conflicts),
-        report(&backend, &conflicts),
-        Box::pin(hold_containers(&backend, &conflicts)),
-        Box::pin(forget_moved(&backend)),
-        Box::pin(recognize(&backend)),
-    );
-}
-
-async fn follow_cluster(backend: &Backend) {
-    let (mut state, mut identity) = (backend.node.state.clone(), backend.node.identity.clone());
+/// Tells the disks which cluster the board is in.
+pub async fn follow_cluster(backend: Arc<Backend>, mut inputs: Inputs) {
     loop {
-        let is_member = *state.borrow_and_update() == LocalNodeState::Active;
-        let id = identity.borrow_and_update().cluster_id().to_owned();
+        let is_member = *backend.node.state.borrow() == LocalNodeState::Active;
+        let id = backend.node.identity.borrow().cluster_id().to_owned();
         backend.disks.set_cluster(if is_member { &id } else { "" });
-        tokio::select! {
-            Ok(()) = state.changed() => {}
-            Ok(()) = identity.changed() => {}
-            else => return,
-        }
+        inputs.changed().await;
     }
 }
 
-async fn link_volumes(backend: &Backend, conflicts: &Conflicts) {
-    let mut changes = backend.disks.changes();
+/// Makes the volumes on the disks the board's.
+pub async fn link_volumes(backend: Arc<Backend>, mut inputs: Inputs) {
     loop {
         let (volumes, disks) = (backend.runtime.volumes().clone(), backend.disks.clone());
         let linked = run_blocking(move || {
@@ -66,16 +47,13 @@ async fn link_volumes(backend: &Backend, conflicts: &Conflicts) {
             )
         });
         let (found, has_disks) = linked.await.unwrap_or_default();
-        conflicts.send_replace(found);
-        tokio::select! {
-            () = changes.next() => {}
-            () = sleep(CHECK_INTERVAL), if has_disks => {}
-        }
+        backend.disk_conflicts.send_replace(found);
+        inputs.changed_or(has_disks.then_some(CHECK_INTERVAL)).await;
     }
 }
 
-async fn report(backend: &Backend, conflicts: &Conflicts) {
-    let (mut changes, mut conflicts) = (backend.disks.changes(), conflicts.subscribe());
+/// Reports the disks' conditions.
+pub async fn report(backend: Arc<Backend>, mut inputs: Inputs) {
     loop {
         let disks = backend.describe_disks(backend.disks.last_seen().await).await;
         let board = &backend.node.config.hostname;
@@ -98,12 +76,9 @@ async fn report(backend: &Backend, conflicts: &Conflicts) {
             ))
         };
         let mut conditions = disks::conditions(&disks);
-        conditions.extend(conflicts.borrow_and_update().iter().take(10).map(conflict));
+        conditions.extend(backend.disk_conflicts.borrow().iter().take(10).map(conflict));
         backend.node.conditions.set(Source::Disks, conditions);
-        tokio::select! {
-            () = changes.next() => {}
-            _ = conflicts.changed() => {}
-        }
+        inputs.changed().await;
     }
 }
 
@@ -156,25 +131,21 @@ async fn lost(backend: &Backend, interrupted: BTreeSet<String>) -> Lost {
 }
 
 /// Stops the containers of a disk that is closed, and starts them again when it is back. That needs no leader.
-async fn hold_containers(backend: &Backend, conflicts: &Conflicts) {
-    let (mut changes, mut linked) = (backend.disks.changes(), conflicts.subscribe());
+pub async fn hold_containers(backend: Arc<Backend>, mut inputs: Inputs) {
     let (mut held, mut interrupted) = (Vec::new(), BTreeSet::new());
     loop {
         interrupted.append(&mut backend.disks.take_interrupted());
         if !interrupted.is_empty()
-            && hold(backend, &lost(backend, interrupted.clone()).await, &mut held).await
+            && hold(&backend, &lost(&backend, interrupted.clone()).await, &mut held).await
         {
             interrupted.clear();
         }
         if !held.is_empty() {
-            let lost = lost(backend, BTreeSet::new()).await;
+            let lost = lost(&backend, BTreeSet::new()).await;
             let free = held.extract_if(.., |(container, _)| !lost.is_used_by(container));
             join_all(free.map(|(_, held)| held.release(true)).collect::<Vec<_>>()).await;
         }
-        tokio::select! {
-            () = changes.next() => {}
-            _ = linked.changed() => {}
-        }
+        inputs.changed().await;
     }
 }
 
@@ -200,38 +171,34 @@ async fn hold(backend: &Backend, lost: &Lost, held: &mut Vec<(LocalContainer, He
 }
 
 /// Asks whether the cluster knows a data disk that this board has never used: the store has volumes on the disk, or another board misses it.
-async fn recognize(backend: &Backend) {
-    let (mut changes, mut delay) = (backend.disks.changes(), RECOGNITION);
+pub async fn recognize(backend: Arc<Backend>, mut inputs: Inputs) {
+    let mut delay = RECOGNITION;
     loop {
         let disks = backend.disks.last_seen().await;
         if disks.iter().all(|disk| disk.state != DiskState::OtherCluster) {
-            changes.next().await;
+            inputs.changed().await;
             delay.reset();
             continue;
         }
         let volumes = backend.local_volumes().await;
         backend
             .disks
-            .set_known(disks::known_to_cluster(volumes, disks_elsewhere(backend).await));
-        tokio::select! {
-            () = changes.next() => {}
-            () = sleep(delay.advance()) => {}
-        }
+            .set_known(disks::known_to_cluster(volumes, disks_elsewhere(&backend).await));
+        inputs.changed_or(Some(delay.advance())).await;
     }
 }
 
 /// Forgets a missing disk once another board uses it.
-async fn forget_moved(backend: &Backend) {
-    let mut changes = backend.disks.changes();
+pub async fn forget_moved(backend: Arc<Backend>, mut inputs: Inputs) {
     loop {
         let mut missing = backend.disks.last_seen().await;
         missing.retain(|disk| disk.device.is_none());
         if missing.is_empty() {
-            changes.next().await;
+            inputs.changed().await;
             continue;
         }
         sleep(SEARCH_INTERVAL).await;
-        let elsewhere = disks_elsewhere(backend).await;
+        let elsewhere = disks_elsewhere(&backend).await;
         missing.retain(|disk| disks::has_moved(disk, &elsewhere));
         for disk in missing {
             if let Err(error) = backend.disks.act(disk.id(), DiskAction::Forget).await {

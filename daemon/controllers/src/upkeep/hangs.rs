@@ -3,18 +3,17 @@
 use crate::Backend;
 use appliance::conditions::Source;
 use model::{Condition, ConditionKind, first_names};
+use node::loop_inputs::Inputs;
 use runtime::Hung;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub(super) async fn follow(backend: Arc<Backend>) {
-    let mut hung = backend.runtime.hung();
+/// Keeps the condition current.
+pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs) {
     loop {
-        let condition = condition(&hung.borrow_and_update());
+        let condition = condition(&backend.runtime.hung().borrow());
         backend.node.conditions.set(Source::Hangs, condition);
-        if hung.changed().await.is_err() {
-            return;
-        }
+        inputs.changed().await;
     }
 }
 

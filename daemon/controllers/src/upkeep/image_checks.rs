@@ -4,6 +4,7 @@ use crate::Backend;
 use manager::Manager;
 use model::errdefs::Error;
 use model::{Service, tag_and_digest};
+use node::loop_inputs::Inputs;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,31 +16,10 @@ const MIN_PAUSE: Duration = Duration::from_millis(500);
 /// The longest time between two passes while a service is polled, as the clock may jump.
 const MAX_PAUSE: Duration = Duration::from_secs(300);
 
-/// Polls whenever this board leads.
-pub async fn follow(backend: Arc<Backend>) {
-    let mut managers = backend.node.manager.clone();
-    loop {
-        let manager = managers.borrow_and_update().clone();
-        let polling = async {
-            if let Some(manager) = manager {
-                poll(&backend, &manager).await;
-            }
-            std::future::pending().await
-        };
-        tokio::select! {
-            changed = managers.changed() => if changed.is_err() { return },
-            () = polling => {}
-        }
-    }
-}
-
-/// Runs one check at a time for each registry, so that a registry that hangs delays no other. Returns when the store is closed.
-async fn poll(backend: &Arc<Backend>, manager: &Manager) {
-    let (mut views, mut reports) = (manager.store().watch(), manager.reported());
+/// Runs one check at a time for each registry, so that a registry that hangs delays no other.
+pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs) {
     let mut checks: BTreeMap<String, AbortOnDropHandle<()>> = BTreeMap::new();
     loop {
-        views.mark_unchanged();
-        reports.mark_unchanged();
         checks.retain(|_, check| !check.is_finished());
         let mut pause = None;
         for (wait, service) in controlapi::polls::tags(&manager.seen()) {
@@ -54,11 +34,9 @@ async fn poll(backend: &Arc<Backend>, manager: &Manager) {
             }
         }
         sleep(MIN_PAUSE).await;
-        tokio::select! {
-            changed = views.changed() => if changed.is_err() { return },
-            changed = reports.changed() => if changed.is_err() { return },
-            () = sleep(pause.unwrap_or_default().saturating_sub(MIN_PAUSE)), if pause.is_some() => {}
-        }
+        inputs
+            .changed_or(pause.map(|pause| pause.saturating_sub(MIN_PAUSE)))
+            .await;
     }
 }
 

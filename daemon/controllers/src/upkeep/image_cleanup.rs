@@ -5,23 +5,14 @@ use appliance::board::Space;
 use exec::local::ContainerList as _;
 use images::NeededImages;
 use model::Timestamp;
+use node::loop_inputs::Inputs;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// Between two looks at the free space.
-const CHECK_INTERVAL: Duration = Duration::from_secs(30);
-
-/// Removes images while more than `limit` percent are used, until `shutdown`; never if that is 0.
-pub async fn follow(backend: Arc<Backend>, limit: u8, shutdown: CancellationToken) {
-    if limit == 0 {
-        return;
-    }
-    loop {
-        tokio::select! {
-            () = shutdown.cancelled() => return,
-            () = tokio::time::sleep(CHECK_INTERVAL) => {}
-        }
+/// Removes images while more than the configured percentage is used; never if that is 0.
+pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs, shutdown: CancellationToken) {
+    let limit = backend.image_cleanup;
+    while limit > 0 && shutdown.run_until_cancelled(inputs.changed()).await.is_some() {
         if let Err(error) = look(&backend, limit).await {
             tracing::debug!(error, "no images were removed, though the card is nearly full");
         }

@@ -7,6 +7,7 @@ use controlapi::Request;
 use images::NameStore;
 use model::{Backoff, ImageNames, ImageRemoval, NameChange, NodeId, Timestamp};
 use node::LocalNodeState;
+use node::loop_inputs::Inputs;
 use server::Error;
 use server::peers::calls;
 use std::path::Path;
@@ -67,17 +68,18 @@ impl NameStore for ClusterImages {
 }
 
 /// Reconciles this board's records whenever a leader says so: at the start of each session, and after each change of the names.
-pub(crate) async fn follow(backend: Arc<Backend>) {
-    let (mut session, mut done) = (backend.node.session_state.clone(), 0);
-    let mut backoff = BACKOFF;
+pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs) {
+    let (mut done, mut backoff) = (0, BACKOFF);
     loop {
-        // The counter starts again at 0 when the board leaves its cluster.
-        let changed = session.wait_for(|state| {
-            state.image_name_changes != done && (state.connected || state.image_name_changes == 0)
-        });
-        let Ok(changes) = changed.await.map(|state| state.image_name_changes) else {
-            return;
+        let (changes, is_connected) = {
+            let session = backend.node.session_state.borrow();
+            (session.image_name_changes, session.connected)
         };
+        // The counter starts again at 0 when the board leaves its cluster.
+        if changes == done || !is_connected && changes != 0 {
+            inputs.changed().await;
+            continue;
+        }
         match Box::pin(reconcile(&backend)).await {
             Ok(()) => (done, backoff) = (changes, BACKOFF),
             Err(error) => {

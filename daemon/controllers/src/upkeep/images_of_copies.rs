@@ -4,22 +4,21 @@
 use crate::Backend;
 use appliance::board::Space;
 use images::PullAttempts;
+use node::loop_inputs::Inputs;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The polling interval for the images' names.
-const CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The timeout for a manager's reply.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The polling interval for free space during a pull.
 const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Pulls them, one after the other.
-pub async fn follow(backend: Arc<Backend>) {
+/// Pulls the images, one after the other.
+pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs) {
     let mut attempts = PullAttempts::default();
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        inputs.changed().await;
         look(&backend, &mut attempts).await;
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::Backend;
 use appliance::board::Space;
+use node::loop_inputs::Inputs;
 use server::Error;
 use spec::ServiceReferences;
 use std::path::Path;
@@ -13,17 +14,14 @@ use volumes::leftovers::{Leftover, surplus};
 /// Between two checks of the free space, while there are leftovers.
 const CHECK_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Removes them as they appear.
-pub async fn follow(backend: Arc<Backend>) {
+/// Removes the volumes as they appear.
+pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs) {
     loop {
         let has_leftovers = clean_up(&backend).await.unwrap_or_else(|error| {
             tracing::debug!(%error, "cleaning up the volumes of removed tasks failed, retrying");
             true
         });
-        tokio::select! {
-            () = backend.runtime.volumes().left() => {}
-            () = tokio::time::sleep(CHECK_INTERVAL), if has_leftovers => {}
-        }
+        inputs.changed_or(has_leftovers.then_some(CHECK_INTERVAL)).await;
     }
 }
 

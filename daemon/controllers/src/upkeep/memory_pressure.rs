@@ -5,16 +5,15 @@ use appliance::conditions::Source;
 use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
 use model::{Condition, ConditionKind, LocalContainer, size_in_words};
+use node::loop_inputs::Inputs;
 use runtime::memory;
 use std::sync::Arc;
-use std::time::Duration;
 
-const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-
-pub(super) async fn follow(backend: Arc<Backend>) {
+/// Keeps the condition current.
+pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs) {
     let mut is_reported = false;
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        inputs.changed().await;
         let is_under_pressure = run_blocking(memory::is_under_pressure).await.unwrap_or(false);
         if is_under_pressure == is_reported {
             continue;

@@ -1,20 +1,19 @@
 //! Removes the old files of moved volumes after a day, or when their disk fills up. Also settles moves that no leader settles.
 
 use crate::Backend;
+use node::loop_inputs::Inputs;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// The polling interval.
-const CHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// They stay so long.
+/// How long the old files stay.
 const RETENTION: Duration = Duration::from_secs(24 * 3600);
 
-/// Discards them until `shutdown`.
-pub async fn follow(backend: Arc<Backend>, shutdown: CancellationToken) {
+/// Discards the old files until `shutdown`.
+pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs, shutdown: CancellationToken) {
     loop {
         let settled = async {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            inputs.changed().await;
             backend.settle_orphans().await;
         };
         if shutdown.run_until_cancelled(settled).await.is_none() {

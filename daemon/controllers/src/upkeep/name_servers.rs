@@ -5,24 +5,25 @@ use appliance::name_servers;
 use fsutil::threads::run_blocking;
 use futures::future::join_all;
 use node::Node;
+use node::loop_inputs::Inputs;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 /// The name servers that were found to be the cluster's, in the state folder. A board that is off announces its address no more.
 const KNOWN: &str = "own-name-servers.json";
-const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(super) async fn follow(backend: Arc<Backend>) {
+/// Checks the name servers of a board that runs the image.
+pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs) {
     let node = backend.node.clone();
     let has_image = tokio::fs::try_exists(node.installer.paths().release())
         .await
         .unwrap_or(false);
     if !has_image {
-        return std::future::pending().await;
+        return;
     }
     loop {
         let (this, fallback) = (node.clone(), backend.fallback_dns.clone());
@@ -45,7 +46,7 @@ pub(super) async fn follow(backend: Arc<Backend>) {
             Ok(Err(error)) => tracing::warn!(%error, "changing the fallback name servers failed"),
             _ => {}
         }
-        sleep(CHECK_INTERVAL).await;
+        inputs.changed().await;
     }
 }
 

@@ -9,29 +9,18 @@ use futures::StreamExt as _;
 use history::{ConditionTracker, Ending};
 use model::{HistoryEntry, Timestamp};
 use node::LocalNodeState;
+use node::loop_inputs::Inputs;
 use server::peers::{Target, calls};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// Between two looks at the conditions, and between two requests for the leader's entries.
-const INTERVAL: Duration = Duration::from_secs(3);
 /// For the leader's entries.
 const COPY_TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause after the leader has refused: it has an older release, or does not trust this worker.
 const REFUSAL_PAUSE: Duration = Duration::from_secs(60);
 /// With fewer managers, workers keep copies too.
 const ENOUGH_MANAGERS: usize = 3;
-
-/// Records until the daemon stops.
-pub async fn follow(backend: Arc<Backend>) {
-    futures::join!(
-        Box::pin(note_conditions(&backend)),
-        Box::pin(copy_from_leader(&backend)),
-        note_containers(&backend),
-        note_watchdog(&backend)
-    );
-}
 
 impl Backend {
     /// Adds an entry to this board's history.
@@ -53,11 +42,12 @@ impl Backend {
     }
 }
 
-async fn note_conditions(backend: &Backend) {
+/// Records when conditions begin and end.
+pub async fn note_conditions(backend: Arc<Backend>, mut inputs: Inputs) {
     let history = &backend.history;
     let (mut of_cluster, mut of_board) = (ConditionTracker::default(), ConditionTracker::default());
     loop {
-        sleep(INTERVAL).await;
+        inputs.changed().await;
         if !history.is_loaded() {
             continue;
         }
@@ -85,10 +75,11 @@ async fn note_conditions(backend: &Backend) {
     }
 }
 
-async fn copy_from_leader(backend: &Backend) {
+/// Copies the leader's new entries.
+pub async fn copy_from_leader(backend: Arc<Backend>, mut inputs: Inputs) {
     let mut after = "none".to_owned();
     loop {
-        sleep(INTERVAL).await;
+        inputs.changed().await;
         let managers = backend.node.session_state.borrow().managers.len();
         let keeps_copy = !backend.is_worker() || managers < ENOUGH_MANAGERS;
         if !keeps_copy || !backend.has_session() || backend.leads_cluster() || !backend.history.is_loaded() {
@@ -110,8 +101,9 @@ async fn copy_from_leader(backend: &Backend) {
     }
 }
 
-async fn note_containers(backend: &Backend) {
-    let runtime: Arc<dyn LocalRuntime> = server::Backend::runtime(backend);
+/// Records the failures among the events of the board's containers.
+pub async fn note_containers(backend: Arc<Backend>) {
+    let runtime: Arc<dyn LocalRuntime> = server::Backend::runtime(&*backend);
     let (_, mut events) = runtime.events_since(None);
     let mut failures = ContainerFailures::default();
     while let Some(event) = events.next().await {
@@ -123,10 +115,11 @@ async fn note_containers(backend: &Backend) {
 }
 
 /// Saves the log before the watchdog resets the board.
-async fn note_watchdog(backend: &Backend) {
-    let (mut watchdog, mut was_starving) = (backend.watchdog.subscribe(), false);
-    while watchdog.changed().await.is_ok() {
-        let is_starving = watchdog.borrow_and_update().starving;
+pub async fn note_watchdog(backend: Arc<Backend>, mut inputs: Inputs) {
+    let mut was_starving = false;
+    loop {
+        inputs.changed().await;
+        let is_starving = backend.watchdog.borrow().starving;
         if std::mem::replace(&mut was_starving, is_starving) != is_starving {
             backend.history.expect(if is_starving {
                 Ending::Hang

@@ -6,23 +6,23 @@ use crate::Backend;
 use containers::Cluster as _;
 use manager::Manager;
 use model::{BundleManifest, Node};
+use node::loop_inputs::Inputs;
 use server::backend::updates::Updates as _;
 use server::peers::{Target, calls};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
-/// Between two looks at the settings.
-const PAUSE: Duration = Duration::from_secs(5);
 /// A board gives the server 25 seconds.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(super) async fn follow(backend: Arc<Backend>) {
+/// Has a board read the manifest whenever that is due.
+pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs) {
     loop {
-        sleep(PAUSE).await;
-        let Some(manager) = backend.manager().ok().filter(Manager::leads) else {
+        inputs.changed().await;
+        if !manager.leads() {
             continue;
-        };
+        }
         let Some((url, board)) = controlapi::polls::release(&manager.seen()) else {
             continue;
         };

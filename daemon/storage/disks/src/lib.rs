@@ -164,9 +164,9 @@ impl Disks {
             .send_if_modified(|known| std::mem::replace(&mut known.disks, disks.clone()) != disks);
     }
 
-    /// Follows the disks.
-    pub fn changes(&self) -> Changes {
-        Changes(self.0.plugged.subscribe())
+    /// Notifies of each change of the disks.
+    pub fn changes(&self) -> watch::Receiver<impl Send + Sync + use<>> {
+        self.0.plugged.subscribe()
     }
 
     /// The disks that were closed since the last call, even if they are open again: programs that ran then have lost their files.
@@ -223,17 +223,6 @@ impl Disks {
         let action = Some(action);
         place.map_err(|_| gone())?.send(Request { action, reply });
         done.await.map_err(|_| gone())?
-    }
-}
-
-/// The changes of the board's disks.
-pub struct Changes(watch::Receiver<BTreeMap<Device, DataDisk>>);
-
-impl Changes {
-    /// Waits until a disk changes, or has changed since the last call.
-    pub async fn next(&mut self) {
-        // It can't close: the task that follows the kernel keeps the sender.
-        let _ = self.0.changed().await;
     }
 }
 

@@ -1,0 +1,151 @@
+//! The list of the board's loops, each with what wakes it. Each loop is a task of its own, so one that hangs or spins stalls no other.
+//!
+//! The loops of the node's life are not here: they begin and end with a membership.
+
+use crate::free_memory;
+use appliance::board::Files;
+use appliance::sensors::Sensors;
+use appliance::{led, watchdog};
+use controllers::Backend;
+use controllers::loops::{Input, Loops};
+use controllers::upkeep::{
+    alerts, cluster_events, data_disks, hangs, held_volumes, image_checks, image_cleanup, image_names,
+    images_of_copies, leaderless_alerts, leftover_volumes, memory_pressure, moved_volumes, name_servers,
+    operations, records, releases,
+};
+use dataplane::Network;
+use discovery::Discovery;
+use drbd::Replicated;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use model::BoardState;
+use node::addresses::Watcher;
+use node::settings::Config;
+use node::{floating, neighbours, paths, report, routes};
+use tokio::sync::watch;
+
+/// The parts of a board that only its loops use.
+pub struct Parts {
+    pub sensors: Sensors,
+    pub addresses: Watcher,
+    pub network: Network,
+    pub replicated: Replicated,
+    pub discovery: Discovery,
+    /// Follows the discovery sources, if the card names any.
+    pub sources: Option<BoxFuture<'static, ()>>,
+    /// The port of the web page, which mDNS announces.
+    pub page_port: watch::Receiver<Option<u16>>,
+}
+
+/// Starts all loops.
+pub fn start(loops: &mut Loops<'_>, config: &Config, parts: Parts) {
+    start_controllers(loops);
+    start_followers(loops, parts);
+    start_hardware(loops, config);
+}
+
+/// Loops that make a pass whenever one of their inputs has changed.
+#[rustfmt::skip]
+fn start_controllers(loops: &mut Loops<'_>) {
+    use Input::*;
+    loops.on_manager("events of the cluster",     &[Store, Reports],            cluster_events::follow);
+    loops.on_manager("operations",                &[Store, Reports],            operations::follow);
+    loops.on_manager("checks of tags",            &[Store, Reports],            image_checks::follow);
+    loops.on_manager("checks of releases",        &[Seconds(5)],                releases::follow);
+    loops.on_manager("alerts",                    &[AlertSettings],             alerts::follow);
+    loops.on_board("alerts without a leader",     &[AlertFallback, Membership], leaderless_alerts::follow);
+
+    loops.on_board("history of conditions",       &[Seconds(3)],                records::note_conditions);
+    loops.on_board("history of the leader",       &[Seconds(3)],                records::copy_from_leader);
+    loops.on_board("history of the watchdog",     &[Watchdog],                  records::note_watchdog);
+    loops.on_board("conditions in files",         &[Seconds(15)],               Backend::check_files_regularly);
+    loops.on_board("memory pressure",             &[Seconds(10)],               memory_pressure::follow);
+    loops.on_board("hangs",                       &[HungContainers],            hangs::follow);
+    loops.on_board("name servers",                &[Seconds(10)],               name_servers::follow);
+
+    loops.on_board("the disks' cluster",          &[NodeState, Identity],       data_disks::follow_cluster);
+    loops.on_board("volumes on disks",            &[Disks],                     data_disks::link_volumes);
+    loops.on_board("conditions of disks",         &[Disks, DiskLinks],          data_disks::report);
+    loops.on_board("containers of missing disks", &[Disks, DiskLinks],          data_disks::hold_containers);
+    loops.on_board("unknown disks",               &[Disks],                     data_disks::recognize);
+    loops.on_board("moved disks",                 &[Disks],                     data_disks::forget_moved);
+    loops.on_board("volumes that wait",           &[Session, NodeState],        held_volumes::release);
+    loops.on_board("volumes of removed tasks",    &[LeftVolumes],               leftover_volumes::follow);
+    loops.graceful("moved volumes",               &[Seconds(60)],               moved_volumes::follow);
+
+    loops.on_board("image names",                 &[Session],                   image_names::follow);
+    loops.on_board("images of standby copies",    &[Seconds(30)],               images_of_copies::follow);
+    loops.graceful("unused images",               &[Seconds(30)],               image_cleanup::follow);
+}
+
+/// Loops that read events from the kernel, the LAN or containerd. Their other inputs are their arguments.
+fn start_followers(loops: &mut Loops<'_>, parts: Parts) {
+    loops.on_board("history of containers", &[], |backend, _| {
+        records::note_containers(backend)
+    });
+    let (backend, tasks) = (loops.backend.clone(), &mut *loops.tasks);
+    let (node, stop) = (|| loops.backend.node.clone(), || loops.shutdown.clone());
+    tasks.spawn("sensors", parts.sensors.follow(stop()));
+    tasks.spawn("addresses", parts.addresses.follow(node().others(), stop()));
+    tasks.spawn("floating address", floating::follow(node(), stop()));
+    tasks.spawn("routes", routes::follow(node(), parts.network.clone(), stop()));
+    tasks.spawn(
+        "discovery",
+        neighbours::follow(node(), parts.discovery, parts.page_port, stop()),
+    );
+    if let Some(sources) = parts.sources {
+        tasks.spawn_optional("discovery sources", sources);
+    }
+    tasks.spawn_optional("mDNS rate limit", dataplane::limit_mdns(stop()));
+    tasks.spawn_optional("free memory", free_memory::give_back(stop()));
+    let (boards, copies) = (
+        move || backend.boards_that_are_up(),
+        move || parts.replicated.awaited_peers(),
+    );
+    tasks.spawn(
+        "paths",
+        paths::follow(node(), parts.network, boards, copies, stop()),
+    );
+}
+
+/// The LED and the hardware watchdog, as far as the settings want them.
+fn start_hardware(loops: &mut Loops<'_>, config: &Config) {
+    let (backend, shutdown) = (loops.backend.clone(), loops.shutdown.clone());
+    let (node, files) = (backend.node.clone(), Files::below(&config.node.board_root));
+    let (state, followed) = watch::channel(BoardState::default());
+    loops
+        .tasks
+        .spawn("state", report::follow(node.clone(), state, shutdown.clone()));
+    if config.led {
+        let (warnings, elsewhere) = watch::channel(false);
+        loops.on_board(
+            "warnings for the LED",
+            &[Input::Seconds(15)],
+            |backend, inputs| backend.follow_warnings(inputs, warnings),
+        );
+        let inputs = led::Inputs {
+            state: followed,
+            conditions: node.conditions.subscribe(),
+            elsewhere,
+            blinking: backend.blinking(),
+        };
+        let (files, before, stop) = (files.clone(), config.node.run_dir.join("led"), shutdown.clone());
+        loops.tasks.spawn_optional(
+            "LED",
+            async move { led::show(files, &before, inputs, stop).await },
+        );
+    }
+    if config.watchdog {
+        let look = move || {
+            let node = node.clone();
+            async move { node.liveness().await }.boxed()
+        };
+        let feeding = watchdog::feed(
+            files.path(watchdog::DEVICE),
+            look,
+            backend.watchdog.clone(),
+            shutdown,
+        );
+        loops.tasks.spawn_optional("hardware watchdog", feeding);
+    }
+}

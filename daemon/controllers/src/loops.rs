@@ -1,0 +1,152 @@
+//! Runs loops, each as a task of its own, and wakes them when their inputs change. The list of loops is in the daemon's wiring.
+
+use crate::Backend;
+use futures::{FutureExt as _, StreamExt as _, stream};
+use manager::Manager;
+use node::daemon_tasks::Tasks;
+use node::loop_inputs::{Inputs, changes, changes_of};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// A reason for a loop's next pass.
+#[derive(Clone, Copy, Debug)]
+pub enum Input {
+    /// The loop has waited for so many seconds.
+    Seconds(u64),
+    /// The node's state, such as active or locked.
+    NodeState,
+    /// The node's certificate, which names its cluster.
+    Identity,
+    /// The membership on the card.
+    Membership,
+    /// Anything that the leader has told this node.
+    Session,
+    /// The leader's settings for alerts without a leader.
+    AlertFallback,
+    /// The board's disks.
+    Disks,
+    /// The disks' volumes have been linked.
+    DiskLinks,
+    /// A task has left an anonymous volume.
+    LeftVolumes,
+    /// The containers that hang.
+    HungContainers,
+    /// The hardware watchdog's status.
+    Watchdog,
+    /// On a manager, the store.
+    Store,
+    /// On a manager, the alerts' settings in the store.
+    AlertSettings,
+    /// On a manager, the nodes' reports.
+    Reports,
+}
+
+/// Starts loops among the daemon's tasks.
+pub struct Loops<'a> {
+    /// The board.
+    pub backend: Arc<Backend>,
+    /// The daemon's tasks.
+    pub tasks: &'a mut Tasks,
+    /// Ends the loops.
+    pub shutdown: CancellationToken,
+}
+
+impl Loops<'_> {
+    /// Starts a loop, which is cancelled at shutdown.
+    pub fn on_board<F>(
+        &mut self,
+        name: &'static str,
+        inputs: &[Input],
+        run: impl FnOnce(Arc<Backend>, Inputs) -> F,
+    ) where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.graceful(name, inputs, |backend, inputs, shutdown| {
+            shutdown
+                .run_until_cancelled_owned(run(backend, inputs).boxed())
+                .map(drop)
+        });
+    }
+
+    /// Starts a loop that finishes its pass at shutdown, and then returns.
+    pub fn graceful<F>(
+        &mut self,
+        name: &'static str,
+        inputs: &[Input],
+        run: impl FnOnce(Arc<Backend>, Inputs, CancellationToken) -> F,
+    ) where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let inputs = subscribe(&self.backend, None, inputs);
+        self.tasks.spawn_optional(
+            name,
+            run(self.backend.clone(), inputs, self.shutdown.clone()).boxed(),
+        );
+    }
+
+    /// Starts a loop whenever the board becomes a manager, and cancels it when that manager ends.
+    pub fn on_manager<F>(
+        &mut self,
+        name: &'static str,
+        inputs: &'static [Input],
+        run: fn(Arc<Backend>, Manager, Inputs) -> F,
+    ) where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.on_board(name, &[], |backend, _| async move {
+            let mut managers = backend.node.manager.clone();
+            loop {
+                let manager = managers.borrow_and_update().clone();
+                let running = async {
+                    if let Some(manager) = manager {
+                        let inputs = subscribe(&backend, Some(&manager), inputs);
+                        run(backend.clone(), manager, inputs).boxed().await;
+                    }
+                    std::future::pending().await
+                };
+                tokio::select! {
+                    changed = managers.changed() => if changed.is_err() { return },
+                    () = running => {}
+                }
+            }
+        });
+    }
+}
+
+fn subscribe(backend: &Backend, manager: Option<&Manager>, inputs: &[Input]) -> Inputs {
+    let (node, mut interval) = (&backend.node, None);
+    let subscribe = |input: &Input| {
+        Some(match input {
+            Input::Seconds(seconds) => {
+                interval = Some(Duration::from_secs(*seconds));
+                return None;
+            }
+            Input::NodeState => changes(node.state.clone()),
+            Input::Identity => changes(node.identity.clone()),
+            Input::Membership => changes(node.membership.clone()),
+            Input::Session => changes(node.session_state.clone()),
+            Input::AlertFallback => changes_of(node.session_state.clone(), |session| {
+                session.alert_fallback.clone()
+            }),
+            Input::Disks => changes(backend.disks.changes()),
+            Input::DiskLinks => changes(backend.disk_conflicts.subscribe()),
+            Input::LeftVolumes => {
+                let left = |volumes: volumes::Volumes| async move {
+                    volumes.left().await;
+                    Some(((), volumes))
+                };
+                stream::unfold(backend.runtime.volumes().clone(), left).boxed()
+            }
+            Input::HungContainers => changes(backend.runtime.hung()),
+            Input::Watchdog => changes(backend.watchdog.subscribe()),
+            Input::Store => changes(manager?.store().watch()),
+            Input::AlertSettings => changes_of(manager?.store().watch(), |view| {
+                controlapi::alerts::stored(view).map(|stored| stored.spec.clone())
+            }),
+            Input::Reports => changes(manager?.reported()),
+        })
+    };
+    let changes = inputs.iter().filter_map(subscribe).collect();
+    Inputs::new(changes, interval)
+}
