@@ -272,6 +272,11 @@ impl Session<'_> {
                 self.session_state
                     .send_modify(|state| state.floating_address = Some(floating));
             }
+            from_leader::Message::Settings(settings) => {
+                let labels = settings.labels.into_iter().collect();
+                self.session_state
+                    .send_modify(|state| state.settings = Some(labels));
+            }
             from_leader::Message::AlertFallback(fallback) => {
                 let settings = serde_json::from_slice(&fallback.settings).ok();
                 self.session_state

@@ -16,6 +16,8 @@ pub struct SessionState {
     pub join_key: Option<model::JoinKeyUpdate>,
     /// The cluster's floating address; leaders of older releases send none.
     pub floating_address: Option<proto::FloatingAddress>,
+    /// The cluster's settings that boards need; leaders of older releases send none.
+    pub settings: Option<model::Labels>,
     /// The settings for alerts without a leader, if this node is to have them; none until a leader has said so.
     pub alert_fallback: Option<Option<model::alert::AlertFallback>>,
     /// The managers and their addresses, leader first.

@@ -1,13 +1,13 @@
-//! This node's part in the floating address: saves what the leader says of it, and takes part in the election by what is saved, so
-//! that the address needs no quorum after a power cut.
+//! This node's part in the floating address. It takes part in the election by what is saved, so that the address needs no quorum after a
+//! power cut.
 
 use crate::node::{Node, changed, set};
-use crate::statedir::membership::{Membership, SavedFloating};
+use crate::statedir::membership::SavedFloating;
 use appliance::conditions::Source;
 use dataplane::Changes;
 use floating::{Board, Config, Problem, Status, Stop};
 use model::errdefs::Error;
-use model::{Condition, ConditionKind, FloatingSetting, FloatingStatus, Hidden, LastMessage, Severity};
+use model::{Condition, ConditionKind, FloatingSetting, FloatingStatus, Hidden, Severity};
 use rpc::proto;
 use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr};
@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The polling interval in case the kernel reports no change, and the retry interval for saving.
+/// The polling interval in case the kernel reports no change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Conditions with which a board can't follow the cluster's changes. Heat and under-voltage come and go, and would move the address.
 const UNHEALTHY: [ConditionKind; 4] = [
@@ -70,33 +70,8 @@ impl Floating {
     }
 }
 
-/// Saves the leader's setting, and the leased address. Leaders of older releases send no setting, and the saved one stays.
-pub(crate) async fn remember(node: &Node, membership: &Membership) -> Infallible {
-    let (mut session, mut status) = (node.session_state.clone(), node.floating.subscribe());
-    let mut last_error = LastMessage::default();
-    loop {
-        let told = session.borrow_and_update().floating_address.clone();
-        let seen = status.borrow_and_update().clone();
-        let old = node.membership.borrow().floating.clone();
-        let new = updated(old.clone(), told, &seen);
-        let failed = (new != old).then(|| membership.update(|saved| saved.floating = new).err());
-        let error = failed.flatten().map(|error| format!("{error:#}"));
-        match &error {
-            Some(error) if last_error.is_news(error) => {
-                tracing::warn!(error, "saving the floating address failed, retrying");
-            }
-            Some(_) => {}
-            None => last_error.clear(),
-        }
-        tokio::select! {
-            () = changed(&mut session) => {}
-            () = changed(&mut status) => {}
-            () = tokio::time::sleep(CHECK_INTERVAL), if error.is_some() => {}
-        }
-    }
-}
-
-fn updated(
+/// What to save, given the leader's setting and the leased address.
+pub(crate) fn updated(
     saved: Option<SavedFloating>,
     told: Option<proto::FloatingAddress>,
     seen: &FloatingStatus,

@@ -19,6 +19,7 @@ mod clock;
 mod cluster_copy;
 mod cluster_name;
 mod cluster_news;
+mod cluster_settings;
 pub mod command;
 pub mod config;
 pub mod connections;

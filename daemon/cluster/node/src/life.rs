@@ -29,11 +29,12 @@ mod transition;
 mod unlisted;
 
 use crate::addresses::LocalAddresses;
+use crate::cluster_settings;
 use crate::command::Command;
 use crate::config::Config;
 use crate::connections::Connections;
 use crate::credentials::Credentials;
-use crate::floating::{self, Floating};
+use crate::floating::Floating;
 use crate::join_key::JoinKeys;
 use crate::listening::SecondListener;
 use crate::node::Node;
@@ -262,7 +263,7 @@ impl Life {
                 never = parts.also.resume(&parts.membership) => match never {},
                 // Also while the board is locked or can't run tasks: it answers other boards and shows its page then, too.
                 never = Box::pin(standing::follow(&parts.node, &parts.membership, &parts.standing)) => match never {},
-                never = Box::pin(floating::remember(&parts.node, &parts.membership)) => match never {},
+                never = Box::pin(cluster_settings::remember(&parts.node, &parts.membership)) => match never {},
                 never = Box::pin(parts.join_keys.keep(&parts.node)) => match never {},
             };
             match end {

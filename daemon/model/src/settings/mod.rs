@@ -80,6 +80,8 @@ pub enum Audience {
     Admins,
     /// Every role.
     Users,
+    /// Every role, and the leader sends it to every board, which keeps it for the time without a leader.
+    Boards,
 }
 
 /// A setting, without its type.
@@ -182,6 +184,13 @@ pub fn check(cluster: &ClusterSpec) -> Result<(), Error> {
         }
     }
     Ok(())
+}
+
+/// The settings that every board gets.
+pub fn for_boards(cluster: &ClusterSpec) -> Labels {
+    let rows = ALL.iter().filter(|row| row.audience == Audience::Boards);
+    rows.filter_map(|row| Some((row.label.to_owned(), cluster.labels()?.get(row.label)?.clone())))
+        .collect()
 }
 
 /// Removes the settings that a role may not read.

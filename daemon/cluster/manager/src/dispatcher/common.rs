@@ -24,6 +24,7 @@ pub(super) struct Common {
     trust: Option<proto::Trust>,
     standing: proto::Standing,
     floating_address: proto::FloatingAddress,
+    settings: model::Labels,
 }
 
 impl Common {
@@ -38,6 +39,10 @@ impl Common {
             trust: trust(view),
             standing: crate::standing(view),
             floating_address: floating_address(view).unwrap_or_default(),
+            settings: view
+                .cluster()
+                .map(|cluster| model::settings::for_boards(&cluster.spec))
+                .unwrap_or_default(),
         }
     }
 
@@ -49,7 +54,7 @@ impl Common {
             && ReplicatedVolume::table(old).ptr_eq(ReplicatedVolume::table(new))
     }
 
-    /// The names of volumes, the root certificate, the standing of nodes and the floating address, as far as they have changed.
+    /// The names of volumes, the root certificate, the standing of nodes, the floating address and the settings, as far as they have changed.
     pub fn messages_since(&self, before: Option<&Self>) -> Vec<Message> {
         let mut messages = Vec::new();
         if before.is_some_and(|before| std::ptr::eq(before, self)) {
@@ -67,6 +72,10 @@ impl Common {
         }
         if before.is_none_or(|before| before.floating_address != self.floating_address) {
             messages.push(Message::FloatingAddress(self.floating_address.clone()));
+        }
+        if before.is_none_or(|before| before.settings != self.settings) {
+            let labels = self.settings.clone().into_iter().collect();
+            messages.push(Message::Settings(proto::Settings { labels }));
         }
         messages
     }

@@ -62,6 +62,9 @@ pub struct SavedMembership {
     /// The cluster's floating address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub floating: Option<SavedFloating>,
+    /// The cluster's settings that boards need.
+    #[serde(skip_serializing_if = "model::Labels::is_empty")]
+    pub settings: model::Labels,
 }
 
 /// What a board needs to hold the floating address without a leader.
