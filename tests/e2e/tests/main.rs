@@ -83,6 +83,7 @@ mod routed;
 mod routes;
 mod secrets_configs;
 mod security;
+mod settings;
 mod shared;
 mod shims;
 mod stacks;

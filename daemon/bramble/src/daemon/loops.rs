@@ -11,7 +11,7 @@ use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
     alerts, cluster_events, data_disks, hangs, held_volumes, image_checks, image_cleanup, image_names,
     images_of_copies, leaderless_alerts, leftover_volumes, memory_pressure, moved_volumes, name_servers,
-    operations, records, releases,
+    operations, records, releases, time_zone,
 };
 use dataplane::Network;
 use discovery::Discovery;
@@ -33,8 +33,8 @@ pub struct Parts {
     pub discovery: Discovery,
     /// Follows the discovery sources, if the card names any.
     pub sources: Option<BoxFuture<'static, ()>>,
-    /// The port of the web page, which mDNS announces.
-    pub page_port: watch::Receiver<Option<u16>>,
+    /// Where the web page listens, which mDNS announces.
+    pub page_port: watch::Receiver<Option<std::net::SocketAddr>>,
 }
 
 /// Starts all loops.
@@ -62,6 +62,7 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_board("memory pressure",             &[Seconds(10)],               memory_pressure::follow);
     loops.on_board("hangs",                       &[HungContainers],            hangs::follow);
     loops.on_board("name servers",                &[Seconds(10)],               name_servers::follow);
+    loops.on_board("time zone",                   &[Membership],                time_zone::follow);
 
     loops.on_board("the disks' cluster",          &[NodeState, Identity],       data_disks::follow_cluster);
     loops.on_board("volumes on disks",            &[Disks],                     data_disks::link_volumes);
@@ -98,14 +99,14 @@ fn start_followers(loops: &mut Loops<'_>, parts: Parts) {
     }
     tasks.spawn_optional("mDNS rate limit", dataplane::limit_mdns(stop()));
     tasks.spawn_optional("free memory", free_memory::give_back(stop()));
-    let (boards, copies) = (
-        move || backend.boards_that_are_up(),
-        move || parts.replicated.awaited_peers(),
-    );
-    tasks.spawn(
-        "paths",
-        paths::follow(node(), parts.network, boards, copies, stop()),
-    );
+    let (node, stop) = (node(), stop());
+    tasks.spawn("paths", async move {
+        let (boards, copies) = (
+            || backend.boards_that_are_up(),
+            || parts.replicated.awaited_peers(),
+        );
+        paths::follow(node, parts.network, boards, copies, stop).await;
+    });
 }
 
 /// The LED and the hardware watchdog, as far as the settings want them.

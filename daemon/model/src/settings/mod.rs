@@ -13,7 +13,7 @@ pub mod backup;
 pub mod login;
 mod values;
 
-pub use values::{PublicUrl, Value};
+pub use values::{PublicUrl, TimeZoneName, Value};
 
 use crate::errdefs::Error;
 use crate::{
@@ -50,6 +50,8 @@ table! {
     VOLUME_AFFINITY: bool = crate::VOLUME_AFFINITY, Users;
     /// The address that one board at a time holds.
     FLOATING_ADDRESS: FloatingSetting = "bramble.floating_address", Users;
+    /// The time zone of all boards, in place of their cards'.
+    TIME_ZONE: TimeZoneName = "bramble.timezone", Boards;
     /// The reaction to a new release of the system.
     RELEASES: AppUpdateMode = "bramble.releases", Users;
     /// The times at which an automatic system update may begin.

@@ -34,6 +34,7 @@ values! {
     TrustedWorkers: TrustedWorkers::ALLOWED, TrustedWorkers::parse;
     VolumeDriver: VolumeDriver::ALLOWED, VolumeDriver::parse;
     PublicUrl: "an http or https URL without a login or a query", public_url;
+    TimeZoneName: "a time zone such as Europe/Berlin", time_zone;
 }
 
 fn standard<T: std::str::FromStr>(text: &str) -> Option<T> {
@@ -50,6 +51,22 @@ fn public_url(text: &str) -> Option<PublicUrl> {
 }
 
 impl fmt::Display for PublicUrl {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.0)
+    }
+}
+
+/// A name from the time zone database, in the letter case of its file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TimeZoneName(pub String);
+
+fn time_zone(text: &str) -> Option<TimeZoneName> {
+    Some(TimeZoneName(
+        jiff::tz::TimeZone::get(text).ok()?.iana_name()?.to_owned(),
+    ))
+}
+
+impl fmt::Display for TimeZoneName {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&self.0)
     }

@@ -204,11 +204,12 @@ pub const SECOND_TIER: [&Part; 29] = [
                 "tests/e2e/tests/outside_registries",
                 "tests/e2e/tests/outside_world",
                 "tests/e2e/tests/page_tasks",
+                "tests/e2e/tests/settings",
                 "tests/e2e/tests/update",
             ],
         ],
         work: Work::Clusters(
-            "package(bramble-e2e) and test(/^(alerts|cards|doctor|history|outside_registries|outside_world|page_tasks|update)::/)",
+            "package(bramble-e2e) and test(/^(alerts|cards|doctor|history|outside_registries|outside_world|page_tasks|settings|update)::/)",
         ),
     },
     &Part {
