@@ -2,7 +2,7 @@
 
 use crate::data_disks::command;
 use anyhow::{Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, manager_and_worker};
+use bramble_e2e::{TIMEOUT, contains, docker, manager_and_worker, notice_soon};
 use lab::{Board, Lab};
 use std::fs;
 
@@ -51,9 +51,29 @@ fn a_setting_reaches_every_board_and_holds_without_a_leader() -> Result<()> {
             .try_for_each(|board| has_zone(lab, board, zone))?;
     }
 
+    // A board that waits for its card to save a setting still sends heartbeats.
+    notice_soon(manager)?;
+    std::thread::scope(|scope| {
+        let stall = scope.spawn(|| worker.stall_card(15));
+        for zone in ["Europe/Oslo", "Europe/Rome"]
+            .into_iter()
+            .cycle()
+            .take_while(|_| !stall.is_finished())
+        {
+            set(zone).ok()?;
+            let states = docker(manager, "node ls --format {{.Status}}")?;
+            ensure!(states.lines().all(|state| state == "Ready"), "{states}");
+        }
+        stall
+            .join()
+            .map_err(|_| anyhow::anyhow!("the stall has panicked"))?
+    })?;
+    set("America/Lima").ok()?;
+    has_zone(lab, worker, "America/Lima")?;
+
     manager.power_off()?;
     worker.power_off()?;
     set_up(worker)?;
     worker.start()?;
-    has_zone(lab, worker, "Asia/Tokyo")
+    has_zone(lab, worker, "America/Lima")
 }

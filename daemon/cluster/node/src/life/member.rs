@@ -15,6 +15,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// The timeout for the other managers to remove a leaving manager.
@@ -103,11 +104,13 @@ impl Parts {
             turns: node.turns.clone(),
         };
         self.tasks.send_replace(Some(tasks.clone()));
+        let mut session = JoinSet::new();
         // Boxed: a whole life's state.
         let end = tokio::select! {
             () = shutdown.cancelled() => End::Shutdown,
-            end = Box::pin(self.take_part(tasks.clone(), me, ahead, commands)) => end,
+            end = Box::pin(self.take_part(tasks.clone(), me, ahead, commands, &mut session)) => end,
         };
+        session.shutdown().await;
         match end {
             End::Shutdown => {
                 tasks.close().await;
@@ -135,6 +138,7 @@ impl Parts {
         me: NodeInfo,
         clock_ahead: watch::Receiver<i64>,
         commands: &mut mpsc::Receiver<Command>,
+        session: &mut JoinSet<Ended>,
     ) -> End {
         let node = &self.node;
         if *node.state.borrow() == LocalNodeState::Locked {
@@ -144,15 +148,22 @@ impl Parts {
                 Waited::Over => return End::Shutdown,
             }
         }
+        // The other activities share this task and block it while they write to the card. Heartbeats must not wait for that.
+        let (worker, uplink, state) = (tasks.clone(), self.uplink.clone(), self.session.clone());
+        session.spawn(async move { Box::pin(agent::run(worker, me, &*uplink, state.sender())).await });
         tokio::select! {
-            ended = agent::run(tasks.clone(), me, &*self.uplink, self.session.sender()) => match ended {
-                Ended::Removed(why) => {
+            Some(ended) = session.join_next() => match ended {
+                Ok(Ended::Removed(why)) => {
                     tracing::warn!(%why, "removed from the cluster");
                     End::Removed
                 }
-                Ended::Cloned(why) => {
+                Ok(Ended::Cloned(why)) => {
                     tracing::warn!(%why, "another running board has this node's identity");
                     End::Copied
+                }
+                Err(error) => {
+                    tracing::error!(%error, "the task of the session failed");
+                    End::Shutdown
                 }
             },
             end = self.carry_out(commands) => end,
