@@ -211,6 +211,16 @@ pub const CLIENTS: [&str; 5] = ["cli", "web", "workflows", "apps", "client"];
 /// Crates that a client may not depend on, not even through other crates: what decides behind the API, and the other client.
 pub const UNSEEN_BY_CLIENTS: [&str; 6] = ["server", "controlapi", "plan", "state", "cli", "web"];
 
+/// Crates and libraries that stand behind one mechanism, each with the only crates of the daemon that may depend on it.
+pub const OWNED: [(&str, &[&str]); 6] = [
+    ("controllers", &["bramble"]),
+    ("hyper", &["client", "httpd", "builder", "proxy"]),
+    ("lettre", &["notifier"]),
+    ("mdns-sd", &["discovery"]),
+    ("openraft", &["store"]),
+    ("rustls-platform-verifier", &["outgoing"]),
+];
+
 /// Crates that no part of the product may depend on.
 pub const FOR_TESTS: [&str; 4] = ["lab-library", "machine", "lab", "verdict"];
 

@@ -7,7 +7,9 @@ use clap::Args;
 use lab::{cargo::cargo, run};
 use serde_json::Value;
 
-use crate::arrows_table::{CLIENTS, CRATES, EVERYTHING, FOR_TESTS, PURE, UNSEEN_BY_CLIENTS, UNSEEN_BY_PURE};
+use crate::arrows_table::{
+    CLIENTS, CRATES, EVERYTHING, FOR_TESTS, OWNED, PURE, UNSEEN_BY_CLIENTS, UNSEEN_BY_PURE,
+};
 
 /// Check that each crate only has the allowed dependencies
 #[derive(Debug, Args)]
@@ -73,6 +75,20 @@ fn wrong(packages: &Packages) -> Vec<String> {
             .filter(|need| PURE.contains(&name.as_str()) && UNSEEN_BY_PURE.contains(&need.as_str()))
         {
             found.push(format!("{name} is pure, and depends on {need}"));
+        }
+        let is_of_daemon = !FOR_TESTS.contains(&name.as_str())
+            && name != "fuzz"
+            && !reached(packages, name).contains("lab-library");
+        for (library, owners) in OWNED
+            .iter()
+            .filter(|(library, _)| needs.iter().any(|need| need == library))
+        {
+            if is_of_daemon && !owners.contains(&name.as_str()) {
+                found.push(format!(
+                    "{name} depends on {library}, which belongs to {}",
+                    owners.join(", ")
+                ));
+            }
         }
     }
     for client in CLIENTS {
@@ -149,6 +165,18 @@ mod tests {
                 "httpd depends on controlapi",
                 "web is a client, and reaches controlapi"
             ]
+        );
+    }
+
+    #[test]
+    fn a_second_client_of_the_api_is_refused() {
+        let found = judged(&[
+            package("bramble-web", &[("hyper", None)]),
+            package("bramble-client", &[("hyper", None)]),
+        ]);
+        assert_eq!(
+            found,
+            ["web depends on hyper, which belongs to client, httpd, builder, proxy"]
         );
     }
 
