@@ -104,7 +104,7 @@ impl<'a> Part<'a> {
         }
     }
 
-    /// So much of it is here: its own size may be another one than its share, as it comes packed or not.
+    /// Notes the bytes received. Compression may make `size` differ from the share.
     pub fn set(&self, have: u64, size: u64) {
         let done = u128::from(self.share) * u128::from(have.min(size)) / u128::from(size.max(1));
         let done = u64::try_from(done).unwrap_or(self.share);

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 const PREFIX: &str = "bramble-doctor-";
 const DIGITS: usize = 10;
-/// An older run has ended, in seconds. A younger one may be another user's.
+/// The age in seconds after which a run counts as abandoned. A younger run may be another user's.
 const MAX_RUN: u64 = 15 * 60;
 const TIMEOUT: Duration = Duration::from_secs(60);
 const INTERVAL: Duration = Duration::from_millis(500);

@@ -126,7 +126,7 @@ mod tests {
 
     /// Pauses before restarts and the time for which updates are watched are counted from them.
     #[test]
-    fn times_of_a_node_are_told_by_the_leaders_clock() {
+    fn a_nodes_timestamps_are_converted_to_the_leaders_clock() {
         let at = |second| Timestamp::from_second(second).unwrap();
         for (what, noted, ahead, expected) in [
             ("an ordinary clock", 990, 2, 990),

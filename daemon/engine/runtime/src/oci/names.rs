@@ -99,7 +99,7 @@ fn first_place(task: &Task) -> Vec<IpAddr> {
         .collect()
 }
 
-/// The servers that a service wants asked for names of the world.
+/// The service's upstream DNS servers.
 ///
 /// # Errors
 /// [`Error::Fatal`] for one that is no address.
