@@ -16,7 +16,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Writes the log of the cluster's events.
 pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs) {
-    // Another cluster's past is not this one's.
+    // The log may have the events of a cluster that this board has left.
     backend.cluster_events.clear();
     let (mut known, mut has_led) = (manager.seen(), false);
     loop {

@@ -36,7 +36,7 @@ pub async fn follow_cluster(backend: Arc<Backend>, mut inputs: Inputs) {
     }
 }
 
-/// Makes the volumes on the disks the board's.
+/// Links the disks' volumes into the board's folder of volumes.
 pub async fn link_volumes(backend: Arc<Backend>, mut inputs: Inputs) {
     loop {
         let (volumes, disks) = (backend.runtime.volumes().clone(), backend.disks.clone());

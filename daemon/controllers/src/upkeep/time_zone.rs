@@ -23,7 +23,7 @@ pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs) {
     }
 }
 
-/// Blocks.
+/// Sets the zone, or restores the card's if there is none. Blocks.
 fn apply(folder: &Path, zone: Option<TimeZoneName>) -> io::Result<()> {
     let [name, of_card, new_link] =
         ["timezone", "timezone.card", "localtime.new"].map(|file| folder.join(file));
