@@ -36,7 +36,7 @@ pub fn decompressed<'a>(mut archive: impl Read + 'a) -> Result<Box<dyn Read + 'a
     let mut begin = Vec::new();
     archive.by_ref().take(MAX_BEGIN).read_to_end(&mut begin)?;
     let compression = Compression::of(&begin);
-    let whole = BufReader::new(Cursor::new(begin).chain(archive));
+    let whole = BufReader::with_capacity(crate::PIECE, Cursor::new(begin).chain(archive));
     let plain: Box<dyn Read + 'a> = match compression {
         Compression::None => Box::new(whole),
         Compression::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(whole)),

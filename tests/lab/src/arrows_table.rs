@@ -48,6 +48,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("disks", &["atomicfile", "exec", "fsutil", "model"]),
     ("drbd", &["atomicfile", "exec", "fsutil", "model"]),
     ("history", &["atomicfile", "model"]),
+    ("sha2", &[]),
     ("volumes", &["atomicfile", "exec", "fsutil", "model", "resolver"]),
     // engine
     ("containerd", &["atomicfile", "exec", "model"]),
@@ -75,6 +76,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "acme",
             "controlapi",
             "model",
+            "netstate",
             "pki",
             "plan",
             "rpc",
@@ -184,6 +186,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "nftables",
             "netstate",
             "containerd",
+            "registry",
             "pki",
             "rpc",
             "plan",

@@ -1,10 +1,11 @@
-//! Reading content that is still being written. containerd's API only serves complete content, so this reads its files: each write has
-//! a folder with its name (`ref`) and the data so far (`data`). An open file stays readable after containerd moves or removes it.
+//! The files of containerd's content. Its API serves only complete content, and takes about as much processor time for a layer as hashing that
+//! does. Each write has a folder with its name (`ref`) and the data so far (`data`). containerd resumes a write at the end of that file, and
+//! hashes all of it before a commit. An open file stays readable after containerd moves or removes it.
 
 use crate::{Client, status_error};
 use containerd_client::services::v1::PluginsRequest;
 use exec::Error;
-use std::fs::File;
+use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -16,13 +17,47 @@ const PLUGIN: &str = "io.containerd.content.v1";
 /// # Errors
 /// If containerd can't be asked, or its files can't be read.
 pub async fn open(client: &Client, reference: &str) -> Result<Option<File>, Error> {
+    let reference = reference.to_owned();
+    in_root(client, move |root| {
+        find(&root.join("ingest"), &reference, File::options().read(true))
+    })
+    .await
+}
+
+/// The same to add to it, while no call writes there.
+///
+/// # Errors
+/// As for [`open`].
+pub async fn open_to_write(client: &Client, reference: &str) -> Result<Option<File>, Error> {
+    let reference = reference.to_owned();
+    in_root(client, move |root| {
+        find(&root.join("ingest"), &reference, File::options().write(true))
+    })
+    .await
+}
+
+/// Opens committed content; `None` if containerd does not report its folder.
+///
+/// # Errors
+/// As for [`open`].
+pub async fn open_committed(client: &Client, digest: &str) -> Result<Option<File>, Error> {
+    let name = digest.replace('/', "").replacen(':', "/", 1);
+    in_root(client, move |root| {
+        File::open(root.join("blobs").join(name)).map(Some)
+    })
+    .await
+}
+
+async fn in_root(
+    client: &Client,
+    open: impl FnOnce(&Path) -> io::Result<Option<File>> + Send + 'static,
+) -> Result<Option<File>, Error> {
     let Some(root) = root(client).await? else {
         return Ok(None);
     };
-    let (folder, reference) = (root.join("ingest"), reference.to_owned());
-    let opened = tokio::task::spawn_blocking(move || find(&folder, &reference)).await;
+    let opened = tokio::task::spawn_blocking(move || open(&root)).await;
     let opened = opened.map_err(io::Error::from).flatten();
-    opened.map_err(|error| Error::Temporary(format!("opening partially downloaded content: {error}")))
+    opened.map_err(|error| Error::Temporary(format!("opening a file of containerd's content: {error}")))
 }
 
 /// The folder with containerd's content.
@@ -35,7 +70,7 @@ async fn root(client: &Client) -> Result<Option<PathBuf>, Error> {
 }
 
 /// Scans the few active writes. containerd prefixes their names with its namespace and a number.
-fn find(folder: &Path, reference: &str) -> io::Result<Option<File>> {
+fn find(folder: &Path, reference: &str, options: &OpenOptions) -> io::Result<Option<File>> {
     let ending = format!("/{reference}");
     let ignore_gone = |error: io::Error| match error.kind() {
         io::ErrorKind::NotFound => Ok(None),
@@ -49,7 +84,7 @@ fn find(folder: &Path, reference: &str) -> io::Result<Option<File>> {
         let write = write?.path();
         // A write that finishes concurrently removes its folder.
         if std::fs::read_to_string(write.join("ref")).is_ok_and(|name| name.ends_with(&ending)) {
-            return File::open(write.join("data")).map(Some).or_else(ignore_gone);
+            return options.open(write.join("data")).map(Some).or_else(ignore_gone);
         }
     }
     Ok(None)
@@ -71,11 +106,15 @@ mod tests {
         std::fs::remove_file(folder.path().join("1/data")).unwrap();
         let read = |reference: &str| {
             let mut text = String::new();
-            let file = find(folder.path(), reference).unwrap();
+            let file = find(folder.path(), reference, File::options().read(true)).unwrap();
             file.map(|mut file| file.read_to_string(&mut text).map(|_| text))
         };
         assert_eq!(read("mine").unwrap().unwrap(), "2");
         assert!(read("other").is_none() && read("none").is_none());
-        assert!(find(&folder.path().join("none"), "mine").unwrap().is_none());
+        assert!(
+            find(&folder.path().join("none"), "mine", File::options().read(true))
+                .unwrap()
+                .is_none()
+        );
     }
 }

@@ -3,7 +3,7 @@
 //! ```text
 //!  runtime, images ── client (its services) ─┬─ lease (keeps content and snapshots from its garbage collector)
 //!                                            ├─ snapshot (unpacked layers, root file systems)
-//!                                            ├─ ingest (content that is still being written)
+//!                                            ├─ ingest (the files of content, also while it is written)
 //!                                            ├─ choice (the machine's containerd or our own)
 //!                                            └─ engine (connecting to it, starting our own)
 //! ```

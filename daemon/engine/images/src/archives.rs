@@ -26,25 +26,42 @@ const LABEL: &str = "containerd.io/gc.ref.content.tar-split";
 /// The same for a layer whose archive is not reproducible: the archive itself, kept for other boards.
 const KEPT_LABEL: &str = "containerd.io/gc.ref.content.archive";
 
-/// The timeout for waiting behind other layers: describing each takes minutes on a slow card.
+/// The timeout for waiting behind other layers: reading each takes minutes on a slow card.
 const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// A dedicated pool: a board that gets forty images at once would otherwise have no threads left for file I/O.
-static THREADS: LazyLock<ThreadPool> = LazyLock::new(|| ThreadPool::new("layer indexing jobs", 4));
+static THREADS: LazyLock<ThreadPool> = LazyLock::new(|| ThreadPool::new("layer extractions", 4));
+
+/// Waits for a thread that may read a layer's archive from the content store.
+///
+/// # Errors
+/// If other layers keep all threads for an hour.
+pub(crate) async fn thread() -> Result<Permit, Error> {
+    THREADS.acquire(TIMEOUT).await
+}
+
+/// Stores the description of a layer's archive: labels for its snapshot.
+///
+/// # Errors
+/// If containerd can't be asked.
+pub(crate) async fn keep_description(
+    client: &Client,
+    description: Vec<u8>,
+) -> Result<HashMap<String, String>, Error> {
+    let digest = digest_of(&description);
+    content::put(client, description, HashMap::new()).await?;
+    Ok(HashMap::from([(LABEL.to_owned(), digest)]))
+}
 
 /// Describes the archive of a layer, which is in the content store: labels for its snapshot.
 ///
 /// # Errors
 /// If the archive can't be read now, or its description can't be stored. That says nothing about whether it is reproducible.
 pub(crate) async fn describe(client: &Client, layer: &str) -> Result<HashMap<String, String>, Error> {
-    let thread = THREADS.acquire(TIMEOUT).await?;
+    let thread = thread().await?;
     let pieces = content::stream(client, layer).await?;
     match read_description(pieces, thread).await? {
-        Ok(description) => {
-            let digest = digest_of(&description);
-            content::put(client, description, HashMap::new()).await?;
-            Ok(HashMap::from([(LABEL.to_owned(), digest)]))
-        }
+        Ok(description) => keep_description(client, description).await,
         Err(error) => {
             tracing::info!(layer, %error, "the layer's archive is not reproducible, keeping the original");
             Ok(HashMap::from([(KEPT_LABEL.to_owned(), layer.to_owned())]))

@@ -2,7 +2,7 @@
 
 mod write;
 
-pub(crate) use write::{NewContent, ingest, write, write_checked};
+pub(crate) use write::{NewContent, corrupt, ingest, open_to_write, write, write_checked};
 
 use bytes::Bytes;
 use containerd::{Client, ignore_not_found, status_error};

@@ -9,6 +9,7 @@ mod choose;
 mod copy;
 mod damaged;
 mod layers;
+mod receive;
 mod small;
 
 use crate::config::ImageConfig;

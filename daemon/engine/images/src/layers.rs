@@ -1,18 +1,23 @@
 //! Unpacked layers: containerd snapshots, named by their chain IDs.
 
 use crate::archives;
+use crate::extract::{Extracted, extract};
+use bytes::Bytes;
 use containerd::{CARD_IS_FULL, Client, SNAPSHOTTER, ignore_exists, snapshot, status_error};
 use containerd_client::services::v1::snapshots::{CommitSnapshotRequest, PrepareSnapshotRequest};
 use containerd_client::services::v1::{ApplyRequest, DiffRequest};
 use containerd_client::types::{Descriptor, Mount};
 use exec::Error;
-use fsutil::threads::run_blocking;
+use fsutil::threads::{Permit, run_blocking};
+use futures::TryStreamExt as _;
+use futures::stream::BoxStream;
 use oci_spec::image::MediaType;
 use registry::digest::digest_of;
 use std::collections::HashMap;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Read};
 use std::path::PathBuf;
 use tokio::sync::Mutex;
+use tokio_util::io::{StreamReader, SyncIoBridge};
 
 /// The name of a layer on top of another (OCI image-spec, "layer chain id").
 pub(crate) fn chain_id(parent: &str, diff: &str) -> String {
@@ -47,61 +52,150 @@ pub(crate) async fn unpack(
     parent: &str,
     expected: Option<&str>,
 ) -> Result<String, Error> {
-    let stamp = jiff::Timestamp::now().as_nanosecond();
-    let key = format!("unpack-{stamp}-{}", layer.digest);
-    let prepare = PrepareSnapshotRequest {
-        snapshotter: SNAPSHOTTER.to_owned(),
-        key: key.clone(),
-        parent: parent.to_owned(),
-        labels: HashMap::new(),
+    let new = || {
+        let stamp = jiff::Timestamp::now().as_nanosecond();
+        NewLayer {
+            client,
+            key: format!("unpack-{stamp}-{}", layer.digest),
+            parent,
+            expected,
+        }
     };
-    let prepared = client.snapshots().prepare(prepare).await;
-    let mounts = prepared.map_err(status_error("unpacking"))?.into_inner().mounts;
-    let unpacked = unpack_into(client, layer, &key, mounts, parent, expected).await;
-    // Gone already if it was committed.
-    snapshot::remove(client, key).await;
-    unpacked
+    if let Some(file) = containerd::ingest::open_committed(client, &layer.digest).await? {
+        match new()
+            .unpack(Source::Stream(Box::new(file), archives::thread().await?))
+            .await
+        {
+            Ok(diff) => return Ok(diff),
+            Err(error) => tracing::info!(layer = layer.digest, %error, "leaving a layer to containerd"),
+        }
+    }
+    new().unpack(Source::Containerd(layer)).await
 }
 
-async fn unpack_into(
+/// Unpacks a layer while its archive arrives. The caller must keep others from doing the same for this layer.
+///
+/// # Errors
+/// If the archive breaks off, is corrupt, or needs [`unpack`].
+pub(crate) async fn unpack_arriving(
     client: &Client,
-    layer: &Descriptor,
-    key: &str,
-    mounts: Vec<Mount>,
+    (pieces, thread): (Pieces, Permit),
     parent: &str,
-    expected: Option<&str>,
-) -> Result<String, Error> {
-    let apply = ApplyRequest {
-        diff: Some(layer.clone()),
-        mounts: mounts.clone(),
-        payloads: HashMap::new(),
-        sync_fs: false,
+    diff: &str,
+) -> Result<(), Error> {
+    // Each try has the same key, so that the files of cancelled tries don't add up on the card.
+    let key = format!("arriving-{}", chain_id(parent, diff));
+    snapshot::remove(client, key.clone()).await;
+    let new = NewLayer {
+        client,
+        key,
+        parent,
+        expected: Some(diff),
     };
-    let mut service = client.diff();
-    let (applied, labels) = tokio::join!(service.apply(apply), archives::describe(client, &layer.digest));
-    let applied = applied.map_err(status_error("unpacking"))?.into_inner().applied;
-    let diff = applied.unwrap_or_default().digest;
-    if expected.is_some_and(|expected| expected != diff) {
-        return Err(Error::Fatal(format!(
-            "wrong diff id calculated on extraction \"{diff}\": the layer is corrupt"
-        )));
+    let archive = SyncIoBridge::new(StreamReader::new(pieces.map_err(std::io::Error::other)));
+    new.unpack(Source::Stream(Box::new(archive), thread))
+        .await
+        .map(drop)
+}
+
+/// The bytes of an archive.
+pub(crate) type Pieces = BoxStream<'static, Result<Bytes, Error>>;
+
+/// An archive, by who is to unpack it.
+enum Source<'a> {
+    /// [`extract`], on this thread.
+    Stream(Box<dyn Read + Send>, Permit),
+    /// containerd, from its content store.
+    Containerd(&'a Descriptor),
+}
+
+/// A layer that is to be unpacked.
+struct NewLayer<'a> {
+    client: &'a Client,
+    /// The name of its snapshot until that is complete.
+    key: String,
+    parent: &'a str,
+    expected: Option<&'a str>,
+}
+
+/// The digest of a plain archive whose files are on the card, and the labels for their snapshot.
+type Written = (String, HashMap<String, String>);
+
+impl NewLayer<'_> {
+    async fn unpack(self, source: Source<'_>) -> Result<String, Error> {
+        let prepare = PrepareSnapshotRequest {
+            snapshotter: SNAPSHOTTER.to_owned(),
+            key: self.key.clone(),
+            parent: self.parent.to_owned(),
+            labels: HashMap::new(),
+        };
+        let prepared = self.client.snapshots().prepare(prepare).await;
+        let mounts = prepared.map_err(status_error("unpacking"))?.into_inner().mounts;
+        let unpacked = Box::pin(async {
+            let written = match source {
+                Source::Stream(archive, thread) => self.extract(archive, thread, &mounts).await?,
+                Source::Containerd(layer) => self.apply(layer, &mounts).await?,
+            };
+            self.commit(written).await
+        });
+        let unpacked = unpacked.await;
+        // Gone already if it was committed.
+        snapshot::remove(self.client, self.key).await;
+        unpacked
     }
-    let labels = labels?;
-    sync(&mounts).await?;
-    let name = chain_id(parent, &diff);
-    let commit = CommitSnapshotRequest {
-        snapshotter: SNAPSHOTTER.to_owned(),
-        name: name.clone(),
-        key: key.to_owned(),
-        labels,
-    };
-    let committed =
-        ignore_exists(client.snapshots().commit(commit).await).map_err(status_error("unpacking"))?;
-    if committed.is_none() {
-        // A concurrent unpack won, under its own lease.
-        snapshot::hold(client, &name).await?;
+
+    async fn extract(
+        &self,
+        archive: Box<dyn Read + Send>,
+        thread: Permit,
+        mounts: &[Mount],
+    ) -> Result<Written, Error> {
+        let folder = written_folder(mounts).map(PathBuf::from);
+        let folder = folder.ok_or_else(|| Error::Fatal("a layer has no snapshot folder".to_owned()))?;
+        let is_lowest = self.parent.is_empty();
+        let extracted = thread.run(move || extract(archive, &folder, is_lowest)).await?;
+        let Extracted { diff, description } = extracted.map_err(|error| not_written(&error))?;
+        Ok((diff, archives::keep_description(self.client, description).await?))
     }
-    Ok(diff)
+
+    async fn apply(&self, layer: &Descriptor, mounts: &[Mount]) -> Result<Written, Error> {
+        let apply = ApplyRequest {
+            diff: Some(layer.clone()),
+            mounts: mounts.to_vec(),
+            payloads: HashMap::new(),
+            sync_fs: false,
+        };
+        let mut service = self.client.diff();
+        let (applied, labels) = tokio::join!(
+            service.apply(apply),
+            archives::describe(self.client, &layer.digest)
+        );
+        let applied = applied.map_err(status_error("unpacking"))?.into_inner().applied;
+        let written = (applied.unwrap_or_default().digest, labels?);
+        sync(mounts).await.map(|()| written)
+    }
+
+    async fn commit(&self, (diff, labels): Written) -> Result<String, Error> {
+        if self.expected.is_some_and(|expected| expected != diff) {
+            return Err(Error::Fatal(format!(
+                "wrong diff id calculated on extraction \"{diff}\": the layer is corrupt"
+            )));
+        }
+        let name = chain_id(self.parent, &diff);
+        let commit = CommitSnapshotRequest {
+            snapshotter: SNAPSHOTTER.to_owned(),
+            name: name.clone(),
+            key: self.key.clone(),
+            labels,
+        };
+        let committed =
+            ignore_exists(self.client.snapshots().commit(commit).await).map_err(status_error("unpacking"))?;
+        if committed.is_none() {
+            // A concurrent unpack won, under its own lease.
+            snapshot::hold(self.client, &name).await?;
+        }
+        Ok(diff)
+    }
 }
 
 /// Syncs a layer's files to the card. containerd's record is durable immediately, so after a power cut it would refer to empty files
@@ -121,15 +215,15 @@ async fn sync(mounts: &[Mount]) -> Result<(), Error> {
 }
 
 /// The error of a layer whose files can't be written to the card.
-fn not_written(error: &std::io::Error) -> Error {
+pub(crate) fn not_written(error: &std::io::Error) -> Error {
     match error.kind() {
-        ErrorKind::StorageFull => Error::Fatal(format!("unpacking: {CARD_IS_FULL}")),
-        _ => Error::Temporary(format!("unpacking: {error}")),
+        ErrorKind::StorageFull => Error::Fatal(format!("storing a layer: {CARD_IS_FULL}")),
+        _ => Error::Temporary(format!("storing a layer: {error}")),
     }
 }
 
 /// The folder of the board where the files of a mounted snapshot are written.
-fn written_folder(mounts: &[Mount]) -> Option<&str> {
+pub(crate) fn written_folder(mounts: &[Mount]) -> Option<&str> {
     let mount = mounts.first()?;
     let upper = mount
         .options

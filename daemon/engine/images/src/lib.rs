@@ -9,7 +9,7 @@
 //!          ├─ load, save, commit, list (what users ask for) ── names (in the cluster's store)
 //!          ├─ builds (what BuildKit reads of images, and what it has built)
 //!          ├─ cleanup (what nobody needs goes when the card gets full) ── room
-//!          └─ records (names) ── layers (unpacked), content (manifests, configs) ── containerd
+//!          └─ records (names) ── layers (unpacked by extract), content (manifests, configs) ── containerd
 //! ```
 //! A registry is only asked for what no board has, and for a name's digest before the manifest, because registries count requests for
 //! manifests. Layers are only kept unpacked, to save space on the card. `tar_split` keeps what their archives have beside the files, so that
@@ -19,6 +19,7 @@
 //! check whether the image is in use.
 
 mod archives;
+mod arriving;
 mod attempts;
 mod builds;
 mod cleanup;
@@ -27,6 +28,7 @@ mod config;
 mod content;
 mod distribution;
 mod errors;
+mod extract;
 mod fetch;
 mod find;
 mod get;

@@ -3,11 +3,11 @@
 //! Layers are kept unpacked only: their archives are made again on the way, in a few threads and at a bounded rate. An archive that is
 //! still coming is given as it comes. Whoever finds no place asks another board, which may have the layer by now, or is getting it.
 
-mod arriving;
 mod takers;
 
 pub(crate) use takers::Takers;
 
+use crate::arriving;
 use crate::find::NamedImage;
 use crate::list::{created, platforms_of};
 use crate::neighbours::{ContentRef, ContentStream, Held, Route, SharedImage, Turn};

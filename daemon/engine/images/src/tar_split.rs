@@ -108,18 +108,32 @@ impl Record {
 /// # Errors
 /// If it can't be read, or is of a kind that can't be made again.
 pub(crate) fn describe(archive: impl Read) -> Result<Vec<u8>> {
-    let (archive, limit) = limit_headers(decompressed(archive)?);
+    describe_plain(&mut decompressed(archive)?, &mut |_| Ok(()))
+}
+
+/// An entry of an archive that is being described.
+pub(crate) type Entry<'e, 'r> = tar::Entry<'e, &'r mut dyn Read>;
+
+/// The same for an archive that is not compressed. `visit` gets each entry, and may read its content.
+///
+/// # Errors
+/// Also those of `visit`.
+pub(crate) fn describe_plain(
+    archive: &mut dyn Read,
+    visit: &mut dyn FnMut(&mut Entry<'_, '_>) -> Result<()>,
+) -> Result<Vec<u8>> {
+    let (archive, limit) = limit_headers(archive);
     let record = RefCell::new(Record {
         out: GzEncoder::new(Vec::new(), Compression::fast()),
         segment: Vec::new(),
         in_file: false,
         parts: 0,
     });
-    let recorder = Recorder {
+    let mut recorder = Recorder {
         archive,
         record: &record,
     };
-    let mut archive = tar::Archive::new(recorder);
+    let mut archive = tar::Archive::new(&mut recorder as &mut dyn Read);
     let (mut buffer, mut seen, hashes) = (vec![0; CHUNK_SIZE], HashSet::new(), RandomState::new());
     for entry in archive.entries()? {
         let mut entry = entry?;
@@ -131,6 +145,7 @@ pub(crate) fn describe(archive: impl Read) -> Result<Vec<u8>> {
             return Err(ErrorKind::Unsupported.into());
         }
         if !(kind.is_file() || kind.is_contiguous()) || entry.size() == 0 {
+            visit(&mut entry)?;
             continue;
         }
         seen.insert(path);
@@ -145,14 +160,13 @@ pub(crate) fn describe(archive: impl Read) -> Result<Vec<u8>> {
             })?;
             record.in_file = true;
         }
+        visit(&mut entry)?;
         while entry.read(&mut buffer)? > 0 {}
         record.borrow_mut().in_file = false;
     }
     // What follows the last file belongs to the archive as well.
     limit.end();
-    let mut rest = archive.into_inner();
-    while rest.read(&mut buffer)? > 0 {}
-    drop(rest);
+    while recorder.read(&mut buffer)? > 0 {}
     let mut record = record.into_inner();
     record.end_segment()?;
     record.out.finish()

@@ -1,38 +1,34 @@
-//! Writing what a snapshot has into a new folder.
+//! Writing what a snapshot has into a new folder: [`steps`] lists what is to be done, some threads read the blobs ahead, and [`writer`]
+//! takes the steps in order.
 //!
 //! `rustic_core` has a restore of its own. It reads 20 files of the repository at a time, more than small boards have memory for, ends
 //! the process if one can't be read, and only logs owners and attributes that can't be set.
 
-use crate::damage::LOST_SUFFIX;
+mod steps;
+mod writer;
+
 use crate::empty_tree::{self, EMPTY_TREE};
 use crate::error::{Error, explain};
 use crate::lock::Lock;
-use crate::metadata;
-use crate::problems::Problems;
-use crate::progress::{Counter, Report};
+use crate::progress::Report;
 use crate::repository::Opened;
-use crate::snapshots::DAMAGED;
 use crate::storage::Storage;
-use crate::target::Target;
-use fsutil::root::Root;
+use bytes::Bytes;
 use fsutil::space::Space;
-use rustic_core::repofile::{Metadata, Node, NodeType, SnapshotFile};
-use rustic_core::{IndexedFullStatus, Repository, RusticProgress as _};
+use pariter::IteratorExt as _;
+use rustic_core::repofile::{BlobType, Node, NodeType, SnapshotFile};
+use rustic_core::{DataId, IndexedFullStatus, Repository, RusticProgress as _};
 use serde::{Deserialize, Serialize};
-use std::collections::HashMap;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Seek as _, SeekFrom, Write};
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::{Component, Path, PathBuf};
+use std::io::Write;
+use std::path::Path;
 use std::sync::Arc;
+use steps::{Step, Steps};
+use writer::Writer;
 
-/// A run of this many zeros becomes a hole in the file.
-const HOLE: usize = 4096;
-/// The bytes written between two checks of free space.
-const CHECK_INTERVAL: u64 = 16 << 20;
-
-/// Lost files that a restore lists by name.
-const MAX_LOST: usize = 200;
+/// The threads that read and decrypt blobs. They are more than the job's processors, as each also waits for the repository.
+const READERS: usize = 4;
+/// The blobs that are read ahead of the writer, across files. One has 1.5 MB on average, and 8 MiB at most.
+const READ_AHEAD: usize = 8;
 /// Entries of a folder that are listed.
 const MAX_LISTED: usize = 1000;
 
@@ -140,39 +136,28 @@ impl Content {
         // A file system that only the volume has may have been full when it was saved.
         let shared = Space::of(folder).filter(|_| !alone);
         let reserve = shared.map_or(0, |space| space.reserve());
-        let mut writer = Writer {
-            content: self,
-            root: Root::at(folder).map_err(|error| writing(folder, &error))?,
-            room: Room::of(folder, reserve),
-            counter: report.counter(),
-            linked: HashMap::new(),
-            problems: Problems::default(),
-            lost: Problems::up_to(MAX_LOST),
-        };
+        let counter = report.counter();
         let summary = self.snapshot.summary.as_ref();
-        writer
-            .counter
-            .set_length(summary.map_or(0, |all| all.total_bytes_processed));
-        let mut open = vec![(PathBuf::new(), None, top.into_iter())];
-        while let Some((parent, meta, nodes)) = open.last_mut() {
-            let Some(node) = nodes.next() else {
-                // Last, as the entries change the folder's times.
-                if let Some(meta) = meta {
-                    set(&writer.target(parent)?, meta, false, &writer.problems)?;
-                }
-                open.pop();
-                continue;
+        counter.set_length(summary.map_or(0, |all| all.total_bytes_processed));
+        let mut writer = Writer::new(folder, reserve, counter)?;
+        let (repository, storage) = (&self.repository, &*self.storage);
+        std::thread::scope(|scope| {
+            let read = move |step: Result<Step, Error>| {
+                let step = step?;
+                let data = step
+                    .blob()
+                    .map(|id| read_blob(repository, storage, id))
+                    .transpose()?;
+                Ok::<_, Error>((step, data.flatten()))
             };
-            let below = parent.join(checked(Path::new(&node.name()))?);
-            if let Some(children) = writer.add(&node, &below)? {
-                open.push((below, Some(node.meta), children.into_iter()));
-            }
-        }
-        metadata::sync(folder).map_err(|error| writing(folder, &error))?;
-        Ok(Restored {
-            problems: writer.problems.lines(),
-            lost: writer.lost.lines(),
-        })
+            let mut steps = Steps::new(self, top).parallel_map_scoped_custom(
+                scope,
+                |map| map.threads(READERS).buffer_size(READ_AHEAD),
+                read,
+            );
+            steps.try_for_each(|read| read.and_then(|(step, data)| writer.take(step, data)))
+        })?;
+        writer.finish()
     }
 
     /// The entries of a folder, or `None` if they are lost.
@@ -187,207 +172,17 @@ impl Content {
     }
 }
 
-/// Writes the entries of a snapshot.
-struct Writer<'a> {
-    content: &'a Content,
-    root: Root,
-    room: Room<'a>,
-    counter: Counter,
-    /// Files with several names, by device and inode.
-    linked: HashMap<(u64, u64), PathBuf>,
-    problems: Problems,
-    lost: Problems,
-}
-
-impl Writer<'_> {
-    fn target(&self, path: &Path) -> Result<Target, Error> {
-        Target::of(&self.root, path).map_err(|error| writing(path, &error))
+/// A part of a file, or `None` if it is lost.
+fn read_blob(
+    repository: &Repository<IndexedFullStatus>,
+    storage: &Storage,
+    id: DataId,
+) -> Result<Option<Bytes>, Error> {
+    if *id == empty_tree::id() {
+        return Ok(Some(Bytes::from_static(EMPTY_TREE)));
     }
-
-    /// Writes an entry, or notes that it is lost. Returns the entries of a folder.
-    fn add(&mut self, node: &Node, below: &Path) -> Result<Option<Vec<Node>>, Error> {
-        let failed = |error: io::Error| writing(below, &error);
-        let target = self.target(below)?;
-        let place = target.path.as_path();
-        if node.name.ends_with(LOST_SUFFIX) && self.content.snapshot.tags.contains(DAMAGED) {
-            self.lost
-                .note(below.to_string_lossy().trim_end_matches(LOST_SUFFIX).to_owned());
-            return Ok(None);
-        }
-        if node.is_dir() {
-            let children = self.content.children(node)?;
-            match children {
-                Some(_) => fs::create_dir(place).map_err(failed)?,
-                None => self.lost.note(format!("{}/", below.display())),
-            }
-            return Ok(children);
-        }
-        let inode = (node.meta.device_id, node.meta.inode);
-        let has_links = node.is_file() && node.meta.links > 1 && inode.0 != 0;
-        if let Some(first) = self.linked.get(&inode).filter(|_| has_links) {
-            let first = self.target(first)?;
-            return fs::hard_link(&first.path, place).map(|()| None).map_err(failed);
-        }
-        let is_whole = match &node.node_type {
-            NodeType::File => self.write(node, &target)?,
-            other => metadata::create_special(place, other)
-                .map(|()| true)
-                .map_err(failed)?,
-        };
-        self.counter.inc(node.meta.size);
-        if !is_whole {
-            self.lost.note(below.display().to_string());
-            return fs::remove_file(place).map(|()| None).map_err(failed);
-        }
-        if has_links {
-            self.linked.insert(inode, below.to_owned());
-        }
-        set(&target, &node.meta, node.is_symlink(), &self.problems).map(|()| None)
-    }
-
-    /// Returns false if a part of the file is lost.
-    fn write(&mut self, node: &Node, target: &Target) -> Result<bool, Error> {
-        let failed = |error: io::Error| writing(&target.name, &error);
-        let file = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&target.path);
-        let mut out = Sparse {
-            file: file.map_err(failed)?,
-            length: 0,
-            failure: None,
-            room: &mut self.room,
-        };
-        if matches!(node.content.as_deref(), Some([only]) if **only == empty_tree::id()) {
-            out.put(EMPTY_TREE).map_err(failed)?;
-        } else if self.content.repository.dump(node, &mut out).is_err() {
-            return match out.failure {
-                Some(text) => Err(writing(&target.name, &text)),
-                None => self.content.storage.tolerate().map(|()| false),
-            };
-        }
-        // The end may be a hole.
-        out.file.set_len(out.length).map(|()| true).map_err(failed)
-    }
-}
-
-fn writing(place: &Path, error: &dyn std::fmt::Display) -> Error {
-    Error::Failed(format!("writing {}: {error}", place.display()))
-}
-
-fn set(target: &Target, meta: &Metadata, is_link: bool, problems: &Problems) -> Result<(), Error> {
-    let set = metadata::set(target, meta, is_link, problems);
-    set.map_err(|error| {
-        Error::Failed(format!(
-            "setting owner, mode and times of {}: {error}",
-            target.name.display()
-        ))
-    })
-}
-
-/// A name in a snapshot, which must not lead out of its folder.
-fn checked(path: &Path) -> Result<&Path, Error> {
-    match path.components().eq([Component::Normal(path.as_os_str())]) {
-        true => Ok(path),
-        false => Err(Error::Failed(format!(
-            "the snapshot contains an invalid path: {}",
-            path.display()
-        ))),
-    }
-}
-
-/// The room on a disk. A snapshot doesn't say how much of it its files take: they may have holes.
-struct Room<'a> {
-    folder: &'a Path,
-    /// The bytes that stay free.
-    reserve: u64,
-    /// Bytes until the next look.
-    unchecked: u64,
-}
-
-impl<'a> Room<'a> {
-    fn of(folder: &'a Path, reserve: u64) -> Self {
-        Self {
-            folder,
-            reserve,
-            unchecked: 0,
-        }
-    }
-
-    /// Refuses to write so many bytes if the disk is as full as it may get.
-    fn take(&mut self, bytes: usize) -> io::Result<()> {
-        let bytes = bytes as u64;
-        if bytes <= self.unchecked {
-            self.unchecked -= bytes;
-            return Ok(());
-        }
-        self.unchecked = CHECK_INTERVAL;
-        if Space::of(self.folder).is_some_and(|space| space.free < self.reserve) {
-            let text = format!(
-                "there is no room for the whole backup: {} MB of the disk must stay free",
-                self.reserve.div_ceil(1_000_000)
-            );
-            return Err(io::Error::new(io::ErrorKind::StorageFull, text));
-        }
-        Ok(())
-    }
-}
-
-/// Writes a file with holes where there are only zeros.
-struct Sparse<'r, 'f> {
-    file: File,
-    length: u64,
-    /// `rustic_core` tells only that it could not write.
-    failure: Option<String>,
-    room: &'r mut Room<'f>,
-}
-
-impl Sparse<'_, '_> {
-    fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
-        for part in bytes.chunks(HOLE) {
-            match part.len() == HOLE && part.iter().all(|byte| *byte == 0) {
-                true => self.file.seek(SeekFrom::Current(HOLE as i64)).map(drop)?,
-                false => {
-                    self.room.take(part.len())?;
-                    self.file.write_all(part)?;
-                }
-            }
-        }
-        self.length += bytes.len() as u64;
-        Ok(())
-    }
-}
-
-impl Write for Sparse<'_, '_> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self.put(bytes) {
-            Ok(()) => Ok(bytes.len()),
-            Err(error) => {
-                self.failure = Some(error.to_string());
-                Err(error)
-            }
-        }
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_restored_volume_leaves_room_for_others() {
-        let folder = tempfile::tempdir().unwrap();
-        let refused = Room::of(folder.path(), u64::MAX).take(1).unwrap_err();
-        assert_eq!(refused.kind(), io::ErrorKind::StorageFull);
-        let mut room = Room::of(folder.path(), 0);
-        room.take(1).unwrap();
-        assert_eq!(room.unchecked, CHECK_INTERVAL);
-        room.take(HOLE).unwrap();
-        assert_eq!(room.unchecked, CHECK_INTERVAL - HOLE as u64);
+    match repository.cat_blob(BlobType::Data, &id.to_hex()) {
+        Ok(data) => Ok(Some(data)),
+        Err(_) => storage.tolerate().map(|()| None),
     }
 }

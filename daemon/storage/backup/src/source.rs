@@ -6,6 +6,7 @@ use crate::metadata::{self, changed_at, sync};
 use crate::problems::Problems;
 use crate::selection::Selection;
 use crate::watch::{FolderId, Watch};
+use fsutil::PIECE;
 use rustic_core::jiff::{SignedDuration, Timestamp};
 use rustic_core::repofile::Node;
 use rustic_core::{ReadSource, ReadSourceEntry, ReadSourceOpen, RusticError, RusticResult};
@@ -14,7 +15,7 @@ use rustix::io::Errno;
 use std::collections::btree_map;
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{ErrorKind, Read, Result, Take};
+use std::io::{BufReader, ErrorKind, Read, Result, Take};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -275,9 +276,11 @@ impl ReadSourceOpen for Opening {
                 error,
             )
         });
+        // `rustic_core` reads 4 KiB at a time.
+        let buffer = usize::try_from(self.size).map_or(PIECE, |size| size.min(PIECE));
         Ok(Reading {
             // One that grows is saved as long as it was.
-            file: opened?.take(self.size),
+            file: BufReader::with_capacity(buffer, opened?.take(self.size)),
             path: self.path,
             problems: self.problems,
         })
@@ -286,7 +289,7 @@ impl ReadSourceOpen for Opening {
 
 /// A file that is being read.
 pub(crate) struct Reading {
-    file: Take<File>,
+    file: BufReader<Take<File>>,
     path: PathBuf,
     problems: Problems,
 }

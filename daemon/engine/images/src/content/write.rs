@@ -5,17 +5,16 @@ use containerd::{Client, status_error};
 use containerd_client::services::v1::{WriteAction, WriteContentRequest};
 use containerd_client::types::Descriptor;
 use exec::Error;
+use fsutil::PIECE;
 use fsutil::compressed::Compression;
 use futures::{Stream, StreamExt as _};
 use oci_spec::image::MediaType;
 use std::collections::HashMap;
+use std::fs::File;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
-
-/// Data of one message: below gRPC's limit of 4 MiB.
-const CHUNK_SIZE: usize = 1 << 20;
 
 /// The name of a digest's write, by which an interrupted one continues. containerd refuses a second writer.
 pub(super) fn reference(digest: &str) -> String {
@@ -32,6 +31,18 @@ pub(crate) struct NewContent<'a> {
     pub labels: HashMap<String, String>,
 }
 
+impl NewContent<'_> {
+    /// A request without data, which only asks for the state of the write.
+    fn request(&self) -> Result<WriteContentRequest, Error> {
+        Ok(WriteContentRequest {
+            r#ref: reference(self.digest),
+            total: i64::try_from(self.size).map_err(|_| Error::Fatal("a layer is too large".to_owned()))?,
+            expected: self.digest.to_owned(),
+            ..WriteContentRequest::default()
+        })
+    }
+}
+
 /// Writes content as a stream. If the stream is interrupted, the part written so far is kept.
 ///
 /// # Errors
@@ -42,9 +53,32 @@ pub(crate) async fn write(
     data: impl Stream<Item = Result<Bytes, Error>> + Unpin + Send,
 ) -> Result<(), Error> {
     let digest = content.digest;
-    match write_checked(client, content, data).await? {
-        true => Ok(()),
-        false => Err(Error::Fatal(format!("the data received for {digest} is corrupt"))),
+    write_checked(client, content, data)
+        .await?
+        .then_some(())
+        .ok_or_else(|| corrupt(digest))
+}
+
+/// The error for content that does not match its digest.
+pub(crate) fn corrupt(digest: &str) -> Error {
+    Error::Fatal(format!("the data received for {digest} is corrupt"))
+}
+
+/// Has containerd begin a write, or keep the one that it has, and opens its file. `None` if only containerd can write the content.
+///
+/// # Errors
+/// If containerd's files can't be opened.
+pub(crate) async fn open_to_write(client: &Client, content: &NewContent<'_>) -> Result<Option<File>, Error> {
+    let request = futures::stream::iter([content.request()?]);
+    let begun = async {
+        let mut answers = client.content().write(request).await?.into_inner();
+        // containerd has closed the file once its answers end.
+        while answers.message().await?.is_some() {}
+        Ok::<(), Status>(())
+    };
+    match begun.await {
+        Ok(()) => containerd::ingest::open_to_write(client, &reference(content.digest)).await,
+        Err(_) => Ok(None),
     }
 }
 
@@ -54,12 +88,7 @@ pub(crate) async fn write_checked(
     content: NewContent<'_>,
     data: impl Stream<Item = Result<Bytes, Error>> + Unpin + Send,
 ) -> Result<bool, Error> {
-    let request = WriteContentRequest {
-        r#ref: reference(content.digest),
-        total: i64::try_from(content.size).map_err(|_| Error::Fatal("a layer is too large".to_owned()))?,
-        expected: content.digest.to_owned(),
-        ..WriteContentRequest::default()
-    };
+    let request = content.request()?;
     let (sent, written) = send(client, request, content.from, content.labels, data).await;
     match written {
         Err(status) if status.code() == Code::AlreadyExists => Ok(true),
@@ -139,7 +168,7 @@ async fn send(
         while let Some(piece) = data.next().await {
             let mut piece = piece?;
             while !piece.is_empty() {
-                let part = piece.split_to(piece.len().min(CHUNK_SIZE));
+                let part = piece.split_to(piece.len().min(PIECE));
                 let length = i64::try_from(part.len()).unwrap_or(i64::MAX);
                 let write = WriteContentRequest {
                     action: WriteAction::Write.into(),

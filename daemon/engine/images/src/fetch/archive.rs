@@ -47,6 +47,13 @@ pub(super) struct Archives {
     media_types: [String; 2],
 }
 
+impl Archives {
+    /// The layer's name among unpacked layers.
+    pub fn chain(&self) -> &str {
+        &self.refs[1].layer
+    }
+}
+
 /// How slow or busy a source may be.
 #[derive(Clone, Copy)]
 struct Patience {
@@ -68,10 +75,6 @@ impl Fetch<'_> {
         let transfer = self.transfers.of(layer.descriptor.digest().as_ref());
         let _alone = transfer.lock.lock().await;
         let part = Part::of(progress, layer.descriptor.size());
-        if snapshot::hold(self.client, layer.chain).await? {
-            part.set(1, 1);
-            return Ok(None);
-        }
         let [(own, own_type), (again, again_type)] = layer.archives();
         let archives = Archives {
             refs: [own, again],
@@ -83,6 +86,10 @@ impl Fetch<'_> {
         let mut may_be_slow = self.registry.is_none();
         let mut busy_since: Option<Instant> = None;
         loop {
+            if snapshot::hold(self.client, layer.chain).await? {
+                part.set(1, 1);
+                return Ok(None);
+            }
             if let Some(archive) = self.held(&archives).await? {
                 part.set(1, 1);
                 return Ok(Some(archive));
@@ -103,7 +110,7 @@ impl Fetch<'_> {
                     continue;
                 }
                 Ok(Tried::Busy | Tried::Slow) => {
-                    may_be_slow = !self.was_downloaded(layer.descriptor, &part).await;
+                    may_be_slow = !self.was_downloaded(layer, &part).await;
                     continue;
                 }
                 Ok(Tried::Nobody) => {
@@ -169,8 +176,8 @@ impl Fetch<'_> {
             };
             let (turn, now) = self.turn(layer.descriptor, archives, &have).await;
             if !now.is_any(&have) {
-                self.download(registry, layer.descriptor, part).await?;
-                // Boards waiting for their turn will find the archive here.
+                self.download(registry, layer, part).await?;
+                // Boards waiting for their turn will find the archive or the layer here.
                 drop(turn);
                 return Ok(Tried::LookAgain);
             }
@@ -223,11 +230,11 @@ impl Fetch<'_> {
     }
 
     /// Fetches a layer's archive from its registry, as boards give it slowly; false if that can't be asked either.
-    async fn was_downloaded(&self, layer: &Descriptor, part: &Part<'_>) -> bool {
+    async fn was_downloaded(&self, layer: &Layer<'_>, part: &Part<'_>) -> bool {
         let Some(registry) = self.registry else {
             return false;
         };
-        let digest: &str = layer.digest().as_ref();
+        let digest: &str = layer.descriptor.digest().as_ref();
         tracing::info!(digest, "peers send the layer too slowly, trying its registry");
         let downloaded = self.download(registry, layer, part).await;
         if let Err(error) = &downloaded {
@@ -237,8 +244,8 @@ impl Fetch<'_> {
     }
 
     /// Fetches a layer's archive from its registry.
-    async fn download(&self, registry: &Registry, layer: &Descriptor, part: &Part<'_>) -> Result<(), Error> {
-        let (digest, size): (&str, u64) = (layer.digest().as_ref(), layer.size());
+    async fn download(&self, registry: &Registry, layer: &Layer<'_>, part: &Part<'_>) -> Result<(), Error> {
+        let (digest, size): (&str, u64) = (layer.descriptor.digest().as_ref(), layer.descriptor.size());
         let here = content::partial_size(self.client, digest).await?;
         let from = self
             .sources
@@ -259,22 +266,17 @@ impl Fetch<'_> {
             Ok(piece)
         });
         let data = Box::pin(data);
-        let transfer = self.transfers.of(digest);
-        // Other boards relay it from here as it arrives.
-        let _arrival = transfer.begin_writing(size);
         let new = NewContent {
             digest,
             size,
             from,
             ..NewContent::default()
         };
-        if from == 0 {
-            return content::write(self.client, new, data).await;
-        }
-        if !content::write_checked(self.client, new, data).await? {
+        match Box::pin(self.receive(layer.chain, new, data)).await? {
+            true => Ok(()),
+            false if from == 0 => Err(content::corrupt(digest)),
             // What was here before may have come from a board.
-            self.reject(digest, true).await?;
+            false => self.reject(digest, true).await,
         }
-        Ok(())
     }
 }

@@ -65,16 +65,13 @@ impl Fetch<'_> {
             }
         });
         let written = {
-            let transfer = self.transfers.of(digest);
-            // Other boards may relay it from here as it arrives.
-            let _arrival = transfer.begin_writing(size);
             let new = NewContent {
                 digest,
                 size,
                 from,
                 ..NewContent::default()
             };
-            let written = pin!(content::write_checked(self.client, new, data));
+            let written = pin!(self.receive(archives.chain(), new, data));
             let better = pin!(async {
                 if choice.is_whole {
                     return std::future::pending().await;

@@ -47,7 +47,7 @@ impl Fetch<'_> {
                 );
             }
             Verdict::GiveUp => {
-                return Err(Error::Fatal(format!("the data received for {digest} is corrupt")));
+                return Err(content::corrupt(digest));
             }
         }
         Ok(())

@@ -110,6 +110,8 @@ pub(crate) fn archive(files: &[(&str, &[u8])]) -> Vec<u8> {
         let mut header = tar::Header::new_gnu();
         header.set_size(content.len() as u64);
         header.set_mode(0o644);
+        header.set_uid(0);
+        header.set_gid(0);
         archive.append_data(&mut header, path, *content).unwrap();
     }
     archive.into_inner().unwrap()

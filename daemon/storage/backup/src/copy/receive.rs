@@ -8,6 +8,7 @@ use crate::problems::Problems;
 use crate::progress::{Counter, Report};
 use crate::target::Target;
 use fsutil::root::Root;
+use fsutil::writeback::Writeback;
 use rustic_core::RusticProgress as _;
 use rustic_core::repofile::Metadata;
 use rustix::fs::{FallocateFlags, OFlags, fallocate};
@@ -51,6 +52,7 @@ fn receive_all(
 ) -> Result<Received, Error> {
     let failed = |error: io::Error| Error::Failed(format!("writing {}: {error}", folder.display()));
     let root = Root::at(folder).map_err(failed)?;
+    let writeback = Writeback::of(folder).map_err(failed)?;
     let before = std::mem::take(known);
     let mut receiver = Receiver {
         folder,
@@ -60,6 +62,7 @@ fn receive_all(
         seen: Vec::new(),
         folders: Vec::new(),
         counter: report.counter(),
+        writeback,
         problems: Problems::default(),
         done: Received::default(),
     };
@@ -93,7 +96,7 @@ fn receive_all(
         }
         metadata::set(&target, meta, false, &receiver.problems).map_err(failed)?;
     }
-    metadata::sync(folder).map_err(failed)?;
+    receiver.writeback.finish().map_err(failed)?;
     receiver.done.problems = receiver.problems.lines();
     Ok(receiver.done)
 }
@@ -109,6 +112,7 @@ struct Receiver<'a> {
     seen: Vec<u64>,
     folders: Vec<(PathBuf, Metadata)>,
     counter: Counter,
+    writeback: Writeback,
     problems: Problems,
     done: Received,
 }
@@ -203,6 +207,7 @@ impl Receiver<'_> {
             changed |= kind != Kind::Same;
             hashes.push(value);
             self.done.bytes += data.len() as u64;
+            self.writeback.wrote(data.len() as u64);
             self.counter.inc(BLOCK as u64);
             at += BLOCK as u64;
         }

@@ -1,10 +1,11 @@
 //! `docker cp` and `export`: files of a container, as archives.
 
-mod capabilities;
+mod destination;
 mod devices;
 mod pack;
 mod path;
-mod unpack;
+#[cfg(test)]
+mod round_trip_tests;
 
 use super::{Local, changes};
 use crate::container::Container;
@@ -19,6 +20,7 @@ use fsutil::root::{Root, go_mode, invalid};
 use fsutil::rootfs::{InnerMount, RootFs, Source};
 use fsutil::subpath::Subpath;
 use fsutil::threads::{Permit, ThreadPool, run_blocking};
+use fsutil::unpack::{Unpack, unpack};
 use images::ByteStream;
 use model::errdefs::Error;
 use model::{LocalChange, LocalContainer, LocalPath, LocalUnpack, Timestamp};
@@ -32,7 +34,6 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::io::{StreamReader, SyncIoBridge};
-use unpack::{Unpack, unpack};
 
 /// Pieces of an archive.
 const CHUNK_SIZE: usize = 128 << 10;
@@ -219,7 +220,7 @@ impl ContainerFiles for Local {
             let root = root()?;
             let unpack_it = Unpack {
                 root: &root,
-                into: &unpack::writable(&root, &into, &mounts, read_only)?,
+                into: &destination::writable(&root, &into, &mounts, read_only)?,
                 keep_kinds: how.keep_kinds,
                 owner,
             };

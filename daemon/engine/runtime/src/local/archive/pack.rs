@@ -1,6 +1,7 @@
 //! Files become an archive, with the names that Docker gives them: `docker cp` puts them in their places by these.
 
-use super::{capabilities, path};
+use super::path;
+use fsutil::capabilities;
 use fsutil::root::{Root, split};
 use std::collections::HashMap;
 use std::fs::Metadata;

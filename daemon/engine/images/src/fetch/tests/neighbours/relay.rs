@@ -6,10 +6,13 @@ use crate::neighbours::{ContentRef, ContentStream, Held, Route};
 use crate::share::LAYERS;
 use crate::{Images, content};
 use bytes::Bytes;
+use containerd::snapshot;
 use containerd::testing::Containerd;
+use containerd_client::types::Mount;
 use exec::Error;
 use futures::StreamExt as _;
 use registry::digest::digest_of;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -125,6 +128,26 @@ async fn a_layer_goes_on_to_the_next_board_while_it_still_comes() {
 #[ignore = "needs root and containerd"]
 async fn a_board_that_was_following_one_that_is_cut_off_gets_the_rest() {
     assert!(requests_of_two_boards(true).await <= 2);
+}
+
+#[tokio::test]
+#[ignore = "needs root and containerd"]
+async fn a_layer_is_unpacked_while_it_still_comes() {
+    let (engine, registry) = (Containerd::start().await.unwrap(), Registry::start().await);
+    let permits = Arc::new(Semaphore::new(0));
+    let name = format!("{}/a:1", halving(registry.host.clone(), permits.clone()).await);
+    let key = format!("arriving-{}", registry.layer);
+    let its_file_is_there = async {
+        let has_file = |mounts: Vec<Mount>| Path::new(&mounts[0].source).join("file").exists();
+        while !snapshot::mounts(&engine.client, &key).await.is_ok_and(has_file) {
+            sleep(Duration::from_millis(10)).await;
+        }
+        permits.add_permits(1);
+    };
+    let images = images(&engine);
+    let pulled = async { tokio::join!(pull(&images, &name), its_file_is_there) };
+    assert_eq!(timeout(TIMEOUT, pulled).await.unwrap().0, registry.id);
+    assert_eq!(snapshot::parent_of(&engine.client, &key).await.unwrap(), None);
 }
 
 /// A board that is still getting all layers, for ever, and gives others damaged bytes of them.

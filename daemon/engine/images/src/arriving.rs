@@ -1,8 +1,9 @@
-//! Relaying content to another board while this board is still downloading it.
+//! Reads content while this board is still downloading it: to unpack it, or to relay it to another board.
 
 use crate::transfers::Arrival;
 use bytes::Bytes;
 use exec::Error;
+use fsutil::PIECE;
 use fsutil::threads::run_blocking;
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
@@ -13,8 +14,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Most bytes that are read at once.
-const CHUNK_SIZE: usize = 256 << 10;
 /// The polling interval for new data.
 const INTERVAL: Duration = Duration::from_millis(50);
 
@@ -30,7 +29,7 @@ struct Follower {
 }
 
 /// Reads a file from a byte on until it is whole; an error if it is given up before that.
-pub(super) fn follow(
+pub(crate) fn follow(
     file: File,
     from: u64,
     arrival: &Arc<Arrival>,
@@ -70,7 +69,7 @@ impl Follower {
 }
 
 fn read(file: &File, at: u64) -> io::Result<Bytes> {
-    let mut piece = vec![0; CHUNK_SIZE];
+    let mut piece = vec![0; PIECE];
     let count = file.read_at(&mut piece, at)?;
     piece.truncate(count);
     Ok(piece.into())

@@ -8,13 +8,17 @@ use std::io::{Read, Result, Write};
 use std::path::Path;
 
 const ATTRIBUTE: &str = "security.capability";
-const RECORD: &str = "SCHILY.xattr.security.capability";
+/// The key of the record.
+pub const RECORD: &str = "SCHILY.xattr.security.capability";
 
 /// Room for any value: the kernel's longest has 24 bytes.
 const MAX_SIZE: usize = 64;
 
 /// Writes the capabilities of a file, if it has some. Its entry has to follow.
-pub(super) fn pack(archive: &mut tar::Builder<&mut dyn Write>, file: &File) -> Result<()> {
+///
+/// # Errors
+/// If the archive can't be written.
+pub fn pack(archive: &mut tar::Builder<&mut dyn Write>, file: &File) -> Result<()> {
     let mut value = [0_u8; MAX_SIZE];
     match fgetxattr(file, ATTRIBUTE, &mut value) {
         Ok(length) => archive.append_pax_extensions([(RECORD, &value[..length])]),
@@ -24,7 +28,7 @@ pub(super) fn pack(archive: &mut tar::Builder<&mut dyn Write>, file: &File) -> R
 }
 
 /// Gives a file the capabilities that its entry has. Other attributes are left out: some mean something to overlay file systems.
-pub(super) fn unpack(at: &Path, entry: &mut tar::Entry<'_, impl Read>) -> Result<()> {
+pub(crate) fn unpack(at: &Path, entry: &mut tar::Entry<'_, impl Read>) -> Result<()> {
     let records = entry.pax_extensions()?.into_iter().flatten();
     // The library can't read a record with a line feed in its value.
     let mut readable = records.filter_map(Result::ok);

@@ -1,22 +1,23 @@
-//! An archive is unpacked into a folder of a container, by Docker's rules.
+//! Unpacks an archive into a folder of a container or of a layer, by Docker's rules.
 
-use super::capabilities;
-use fsutil::compressed::decompressed;
-use fsutil::root::{Root, invalid, set_mode, split};
-use fsutil::tar_limit::limit_headers;
-use model::LocalMount;
+use crate::PIECE;
+use crate::capabilities;
+use crate::compressed::decompressed;
+use crate::root::{Root, invalid, set_mode, split};
+use crate::tar_limit::limit_headers;
 use nix::fcntl::AT_FDCWD;
 use nix::sys::stat::{Mode, SFlag, UtimensatFlags, makedev, mknod, utimensat};
 use nix::sys::time::TimeSpec;
-use std::io::{Error, ErrorKind, Read, Result};
+use std::io::{BufWriter, ErrorKind, Read, Result, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Component, Path, PathBuf};
 use tar::{Entry, EntryType, Header};
 
 /// The target and options of an archive that is unpacked.
-pub(super) struct Unpack<'a> {
+pub struct Unpack<'a> {
+    /// No path or link leads out of it.
     pub root: &'a Root,
-    /// A folder, as [`writable`] found it.
+    /// The folder in it that gets the entries.
     pub into: &'a Path,
     /// A folder is never replaced by something else, nor the other way round.
     pub keep_kinds: bool,
@@ -24,62 +25,67 @@ pub(super) struct Unpack<'a> {
     pub owner: Option<(u32, u32)>,
 }
 
-/// The folder that a path leads to, if it may be written to.
+/// Unpacks an archive, which may be compressed by gzip or zstd.
 ///
 /// # Errors
-/// Docker's words: what is mounted read-only stays as it is, and so does a read-only root, but for what is mounted in it.
-pub(super) fn writable(root: &Root, path: &Path, mounts: &[LocalMount], read_only: bool) -> Result<PathBuf> {
-    let at = root.follow(path)?;
-    if let Err(error) = root.folder(&at) {
-        return Err(match error.kind() {
-            ErrorKind::NotADirectory => invalid("extraction point is not a directory".to_owned()),
-            _ => error,
-        });
-    }
-    let refused = |why: &str| Err(Error::new(ErrorKind::PermissionDenied, why));
-    match innermost(&at, mounts) {
-        Some(mount) if !mount.writable => refused("mounted volume is marked read-only"),
-        None if read_only => refused("container rootfs is marked read-only"),
-        _ => Ok(at),
-    }
-}
-
-/// Finds the mount that a path is in, the innermost.
-fn innermost<'a>(at: &Path, mounts: &'a [LocalMount]) -> Option<&'a LocalMount> {
-    let above = mounts.iter().filter(|mount| at.starts_with(&mount.target));
-    above.max_by_key(|mount| Path::new(&mount.target).components().count())
-}
-
-/// Unpacks an archive, which may be compressed by gzip or zstd.
-pub(super) fn unpack(to: &Unpack<'_>, archive: impl Read) -> Result<()> {
+/// If it can't be read, or an entry can't be written; the entries before stay.
+pub fn unpack(to: &Unpack<'_>, archive: impl Read) -> Result<()> {
     let (whole, limit) = limit_headers(decompressed(archive)?);
     let mut archive = tar::Archive::new(whole);
     let entries = archive.entries().map_err(|error| invalid(error.to_string()))?;
-    let mut folders = Vec::new();
+    let mut unpacking = to.begin();
     for entry in entries {
         let mut entry = entry.map_err(|error| invalid(format!("the archive can't be read: {error}")))?;
         limit.add_entry(entry.size());
+        unpacking.add(&mut entry)?;
+    }
+    unpacking.finish()
+}
+
+/// An archive that is being unpacked entry by entry.
+pub struct Unpacking<'a> {
+    to: &'a Unpack<'a>,
+    /// The folders so far, with their times.
+    folders: Vec<(PathBuf, TimeSpec)>,
+}
+
+impl Unpacking<'_> {
+    /// Puts the next entry in its place.
+    ///
+    /// # Errors
+    /// If its path leads out of the archive, or it can't be read or written.
+    pub fn add(&mut self, entry: &mut Entry<'_, impl Read>) -> Result<()> {
         let inside = inside(&entry.path()?)?;
         if inside.as_os_str().is_empty() {
-            continue;
+            return Ok(());
         }
-        to.place(&inside, &mut entry)?;
+        self.to.place(&inside, entry)?;
         if entry.header().entry_type().is_dir() {
-            folders.push((inside, entry.header().mtime().unwrap_or(0)));
+            self.folders.push((inside, modified(entry)));
         }
+        Ok(())
     }
-    // Times of a folder change with what is put into it.
-    for (folder, time) in folders.iter().rev() {
-        // Skip a folder that a later entry has replaced.
-        if let Ok(folder) = to.root.folder(&to.into.join(folder)) {
-            set_time(&folder.at(".".as_ref()), *time)?;
+
+    /// Sets the times of folders, which have changed with each entry that was put into them.
+    ///
+    /// # Errors
+    /// If a time can't be set.
+    pub fn finish(self) -> Result<()> {
+        for (folder, time) in self.folders.iter().rev() {
+            // Skip a folder that a later entry has replaced.
+            if let Ok(folder) = self.to.root.folder(&self.to.into.join(folder)) {
+                set_time(&folder.at(".".as_ref()), *time)?;
+            }
         }
+        Ok(())
     }
-    Ok(())
 }
 
 /// The path of an entry below the folder that it is unpacked into.
-fn inside(path: &Path) -> Result<PathBuf> {
+///
+/// # Errors
+/// If it leads out of that folder.
+pub fn inside(path: &Path) -> Result<PathBuf> {
     let mut inside = PathBuf::new();
     for part in path.components() {
         match part {
@@ -93,8 +99,21 @@ fn inside(path: &Path) -> Result<PathBuf> {
     Ok(inside)
 }
 
-fn set_time(at: &Path, seconds: u64) -> Result<()> {
-    let time = TimeSpec::new(i64::try_from(seconds).unwrap_or(0), 0);
+/// The time of an entry. Only a PAX record has fractions of a second.
+fn modified(entry: &mut Entry<'_, impl Read>) -> TimeSpec {
+    let whole = entry.header().mtime().unwrap_or(0);
+    let mut records = entry.pax_extensions().into_iter().flatten().flatten().flatten();
+    let exact = records.find(|record| record.key_bytes() == b"mtime");
+    let exact = exact.and_then(|record| {
+        let text = record.value().ok()?;
+        let (seconds, fraction) = text.split_once('.').unwrap_or((text, ""));
+        let nanos: u32 = format!("{fraction:0<9.9}").parse().ok()?;
+        Some(TimeSpec::new(seconds.parse().ok()?, nanos.into()))
+    });
+    exact.unwrap_or(TimeSpec::new(i64::try_from(whole).unwrap_or(0), 0))
+}
+
+fn set_time(at: &Path, time: TimeSpec) -> Result<()> {
     Ok(utimensat(
         AT_FDCWD,
         at,
@@ -104,7 +123,25 @@ fn set_time(at: &Path, seconds: u64) -> Result<()> {
     )?)
 }
 
-impl Unpack<'_> {
+impl<'a> Unpack<'a> {
+    /// Into the top of a root, with the archive's owners, in the place of whatever is there.
+    pub fn all_of(root: &'a Root) -> Self {
+        Self {
+            root,
+            into: Path::new("/"),
+            keep_kinds: false,
+            owner: None,
+        }
+    }
+
+    /// Begins an archive whose entries the caller reads.
+    pub fn begin(&self) -> Unpacking<'_> {
+        Unpacking {
+            to: self,
+            folders: Vec::new(),
+        }
+    }
+
     /// Puts one entry in its place.
     fn place(&self, inside: &Path, entry: &mut Entry<'_, impl Read>) -> Result<()> {
         let kind = entry.header().entry_type();
@@ -144,7 +181,7 @@ impl Unpack<'_> {
             // After the owner, as chown clears capabilities.
             capabilities::unpack(&at, entry)?;
         }
-        set_time(&at, entry.header().mtime().unwrap_or(0))
+        set_time(&at, modified(entry))
     }
 
     /// Removes what is in the way. True if the same folder is there already.
@@ -180,12 +217,15 @@ impl Unpack<'_> {
         match kind {
             EntryType::Directory => std::fs::create_dir(at),
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-                let mut file = std::fs::File::options()
+                let file = std::fs::File::options()
                     .write(true)
                     .create_new(true)
                     .mode(0o600)
                     .open(at)?;
-                std::io::copy(entry, &mut file).map(drop)
+                let buffer = usize::try_from(entry.size()).map_or(PIECE, |size| size.min(PIECE));
+                let mut file = BufWriter::with_capacity(buffer, file);
+                std::io::copy(entry, &mut file)?;
+                file.flush()
             }
             EntryType::Symlink => std::os::unix::fs::symlink(target(entry)?, at),
             EntryType::Link => {

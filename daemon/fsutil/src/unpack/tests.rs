@@ -1,5 +1,4 @@
 use super::*;
-use rustix::fs::{XattrFlags, lgetxattr, lsetxattr};
 
 /// An archive of files and folders (these end with a slash), as the user who runs the test has them.
 fn archive(entries: &[(&str, &str)]) -> Vec<u8> {
@@ -31,47 +30,6 @@ fn unpacked(at: &Path, keep_kinds: bool, bytes: &[u8]) -> Result<()> {
         owner: None,
     };
     unpack(&to, bytes)
-}
-
-#[test]
-fn packed_files_are_unpacked_the_same() {
-    let (from, into) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    std::fs::create_dir_all(from.path().join("d/e")).unwrap();
-    std::fs::write(from.path().join("d/e/f"), "hello").unwrap();
-    std::fs::hard_link(from.path().join("d/e/f"), from.path().join("d/h")).unwrap();
-    std::os::unix::fs::symlink("/nowhere", from.path().join("d/l")).unwrap();
-    let mut bytes = Vec::new();
-    super::super::pack(&Root::at(from.path()).unwrap(), "/d", "d", &mut bytes).unwrap();
-    for _ in 0..2 {
-        unpacked(into.path(), true, &bytes).unwrap();
-        for file in ["d/e/f", "d/h"] {
-            assert_eq!(std::fs::read_to_string(into.path().join(file)).unwrap(), "hello");
-        }
-        let link = std::fs::read_link(into.path().join("d/l")).unwrap();
-        assert_eq!(link, Path::new("/nowhere"));
-    }
-}
-
-/// `ping` is of no use to most users without them.
-#[test]
-#[ignore = "needs root"]
-fn programs_keep_their_capabilities() {
-    const ATTRIBUTE: &str = "security.capability";
-    // cap_net_raw=ep
-    const VALUE: [u8; 20] = [1, 0, 0, 2, 0, 32, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
-    let (from, into) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let program = from.path().join("ping");
-    std::fs::write(&program, "hello").unwrap();
-    // Not every file system takes them.
-    if let Err(error) = lsetxattr(&program, ATTRIBUTE, &VALUE, XattrFlags::empty()) {
-        return verdict::skip(&format!("a file can't get capabilities here: {error}"));
-    }
-    let mut bytes = Vec::new();
-    super::super::pack(&Root::at(from.path()).unwrap(), "/", "", &mut bytes).unwrap();
-    unpacked(into.path(), true, &bytes).unwrap();
-    let mut kept = [0_u8; 64];
-    let length = lgetxattr(into.path().join("ping"), ATTRIBUTE, &mut kept).unwrap();
-    assert_eq!(kept[..length], VALUE);
 }
 
 #[test]
@@ -128,40 +86,4 @@ fn an_archive_never_leads_out() {
     assert!(inside.join("escaped").exists());
     assert!(super::inside(Path::new("a/../../b")).is_err());
     assert_eq!(super::inside(Path::new("/a/./../b")).unwrap(), Path::new("b"));
-}
-
-#[test]
-fn read_only_mounts_stay_unchanged() {
-    let place = tempfile::tempdir().unwrap();
-    for folder in ["data/ro", "tmp"] {
-        std::fs::create_dir_all(place.path().join(folder)).unwrap();
-    }
-    std::fs::write(place.path().join("file"), "").unwrap();
-    std::os::unix::fs::symlink("data/ro", place.path().join("link")).unwrap();
-    let mount = |target: &str, writable| LocalMount {
-        target: target.to_owned(),
-        writable,
-        ..LocalMount::default()
-    };
-    let mounts = [mount("/data", true), mount("/data/ro", false)];
-    let root = Root::at(place.path()).unwrap();
-    let may = |path: &str, read_only| {
-        let may = writable(&root, Path::new(path), &mounts, read_only);
-        may.map(drop).map_err(|error| error.to_string())
-    };
-    assert_eq!(may("/data", true), Ok(()));
-    assert_eq!(may("/tmp", false), Ok(()));
-    assert_eq!(
-        may("/tmp", true).unwrap_err(),
-        "container rootfs is marked read-only"
-    );
-    assert_eq!(
-        may("/link", false).unwrap_err(),
-        "mounted volume is marked read-only"
-    );
-    assert_eq!(
-        may("/file", false).unwrap_err(),
-        "extraction point is not a directory"
-    );
-    assert!(may("/none", false).is_err());
 }
