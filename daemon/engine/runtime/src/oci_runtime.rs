@@ -2,6 +2,7 @@
 //!
 //! The choice is made for each process and is not stored. A shim keeps the runtime that it has started a process with.
 
+use crate::seccomp_cache::SeccompCache;
 use crate::versions;
 use model::Task;
 use oci_spec::runtime::LinuxResources;
@@ -21,16 +22,18 @@ const HYBRID_CONTROLLERS: &str = "/sys/fs/cgroup/unified/cgroup.controllers";
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The runtimes of a board.
+#[derive(Default)]
 pub(crate) struct OciRuntime {
     /// crun's version, if crun is used.
     pub crun: Option<String>,
+    pub filters: SeccompCache,
 }
 
 impl OciRuntime {
     /// Looks for a crun that works on this board.
     pub async fn find() -> Self {
         let Some(version) = versions::of_program("crun", TIMEOUT).await else {
-            return Self { crun: None };
+            return Self::default();
         };
         let controllers = tokio::fs::read_to_string(HYBRID_CONTROLLERS).await;
         let obstacle = obstacle(&version, &controllers.unwrap_or_default());
@@ -39,6 +42,7 @@ impl OciRuntime {
         }
         Self {
             crun: obstacle.is_none().then_some(version),
+            ..Self::default()
         }
     }
 

@@ -131,6 +131,7 @@ impl Container {
         {
             self.engine.oci_runtime.adapt(resources, parts.sysinfo.cgroup_v2);
         }
+        self.engine.oci_runtime.filters.annotate(&mut spec);
         let has_volumes = !parts.uses.is_empty();
         self.engine.shims.assign(
             &self.id,

@@ -6,11 +6,13 @@ use crate::errors::{in_runcs_words, start_failure};
 use crate::exit_status::ExitStatus;
 use crate::holds;
 use crate::logs::fifo;
+use crate::seccomp_cache;
 use containerd::status_error;
 use containerd_client::services::v1::CreateTaskRequest;
 use exec::Error;
 use fsutil::threads::run_blocking;
 use model::log::Source;
+use std::path::Path;
 use std::sync::Arc;
 use tonic::Status;
 
@@ -35,6 +37,16 @@ impl Container {
         if let Ok(Err(error)) = run_blocking(move || holds::forget_note(&folder)).await {
             tracing::warn!(container = %self.id, %error, "clearing a container's hold marker failed");
         }
+    }
+
+    /// Saves later containers the compilation of its seccomp filter.
+    async fn learn_filter(&self) {
+        let (engine, folder) = (
+            self.engine.clone(),
+            Path::new(seccomp_cache::STATE).join(&self.id),
+        );
+        // It fails only while the daemon ends.
+        let _ = run_blocking(move || engine.oci_runtime.filters.learn(&folder)).await;
     }
 
     /// Starts its process again after a hold. Its volumes may be others by now.
@@ -94,7 +106,9 @@ impl Container {
             watch
                 .during(self.engine.creations.request(&self.id, create))
                 .await?;
-            self.oom_score().correct(None).await;
+            tokio::join!(self.learn_filter(), async {
+                self.oom_score().correct(None).await
+            });
             if let Err(error) = self.publish_start().await {
                 tracing::debug!(%error, "publishing the events of a start failed");
             }
