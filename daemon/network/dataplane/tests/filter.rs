@@ -11,7 +11,7 @@ use exec::{HostPort, OverlayEndpoint as LocalEndpoint, SandboxOptions};
 use model::PortProtocol;
 use model::network_map::{Endpoint, MeshPort, NetworkMap, NetworkService, Overlay, Peer};
 use netstate::{BridgeSubnet, desired::DesiredState, rules};
-use nftables::{Balance, Change, Family, Rule, Set, Table, TableId, Type, Value};
+use nftables::{Balance, Change, Family, NAT_OUTPUT, Redirect, Rule, Set, Table, TableId, Type, Value};
 use proptest::{
     collection::{btree_map, btree_set},
     prelude::*,
@@ -373,6 +373,29 @@ fn a_kernel_without_a_module_has_the_table_without_its_optional_rules() {
         nftables::apply(None, None, &later).await.unwrap();
         let listed = sh("nft list table inet t");
         assert!(!listed.contains("jump nowhere"), "{listed}");
+    });
+}
+
+#[test]
+fn a_table_of_redirects_is_the_same_without_nft() {
+    place::run(async |_| {
+        let table = |to| {
+            let mut table = Table::new(TableId {
+                family: Family::Ip,
+                name: "t",
+            });
+            let from = "127.0.0.11:53".parse().unwrap();
+            let rules = PROTOCOLS.map(|protocol| Rule::Redirect(Redirect { protocol, from, to }));
+            table.base_chain("asked", NAT_OUTPUT, rules);
+            table
+        };
+        nftables::by_nft(None, &table(40_000).to_string()).await.unwrap();
+        let by_nft = sh("nft list table ip t");
+        sh("nft add chain ip t stray");
+        for to in [1, 40_000] {
+            assert!(nftables::replace_by_netlink(None, &table(to)).await.unwrap());
+        }
+        assert_eq!(sh("nft list table ip t"), by_nft);
     });
 }
 

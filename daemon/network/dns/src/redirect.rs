@@ -3,8 +3,10 @@
 //! The server does not listen at port 53 itself: a container that is a DNS server wants `0.0.0.0:53`, which would then be
 //! taken. Docker does the same.
 
-use model::TaskId;
-use nftables::{Family, Table, TableId};
+use std::net::SocketAddrV4;
+
+use model::{PortProtocol, TaskId};
+use nftables::{Family, NAT_OUTPUT, Redirect, Rule, Table, TableId};
 
 use crate::resolvers::{ADDRESS, PORT};
 
@@ -19,14 +21,13 @@ const RANGE: std::ops::Range<u16> = 32768..60999;
 
 /// The table that leads questions to a server's two ports.
 pub fn table(udp: u16, tcp: u16) -> Table {
-    let redirect = |protocol: &str, port: u16| {
-        format!("ip daddr {ADDRESS} {protocol} dport {PORT} dnat to {ADDRESS}:{port}").into()
-    };
+    let from = SocketAddrV4::new(ADDRESS, PORT);
+    let rules = [(PortProtocol::Udp, udp), (PortProtocol::Tcp, tcp)];
     let mut table = Table::new(TABLE);
     table.base_chain(
         "asked",
-        "nat hook output priority -100",
-        [redirect("udp", udp), redirect("tcp", tcp)],
+        NAT_OUTPUT,
+        rules.map(|(protocol, to)| Rule::Redirect(Redirect { protocol, from, to })),
     );
     table
 }

@@ -56,6 +56,10 @@ pub async fn apply(netns: Option<&Path>, before: Option<&Table>, table: &Table) 
 
 /// Replaces a table without these optional rules, nor those that the kernel turns out to refuse.
 async fn replace(netns: Option<&Path>, table: &Table, mut refused: Rules) -> Result<(), Error> {
+    // If the kernel refuses, nft tells why.
+    if let Ok(true) = replace_by_netlink(netns, table).await {
+        return Ok(());
+    }
     loop {
         let wanted = table.without(&refused);
         let answer = match by_nft(netns, &wanted.to_string()).await {
@@ -105,6 +109,21 @@ pub async fn by_netlink(netns: Option<&Path>, change: &Change<'_>) -> Result<boo
     let Some(batch) = netlink::Batch::of(change) else {
         return Ok(false);
     };
+    commit(netns, batch).await.map(|()| true)
+}
+
+/// The same for a whole table.
+///
+/// # Errors
+/// [`Error::Kernel`] with the kernel's words.
+pub async fn replace_by_netlink(netns: Option<&Path>, table: &Table) -> Result<bool, Error> {
+    match netlink::Batch::replacing(table) {
+        Some(batch) => commit(netns, batch).await.map(|()| true),
+        None => Ok(false),
+    }
+}
+
+async fn commit(netns: Option<&Path>, batch: netlink::Batch) -> Result<(), Error> {
     let commit = move || netlink::commit(&batch);
     let committed = async {
         match netns {
@@ -114,7 +133,7 @@ pub async fn by_netlink(netns: Option<&Path>, change: &Change<'_>) -> Result<boo
                 .map_err(KernelError::when("waiting for", "a thread"))?,
         }
     };
-    patiently(committed).await.map(|()| true)
+    patiently(committed).await
 }
 
 /// Gives `nft` a script, which it runs wholly or not at all.

@@ -3,7 +3,7 @@
 //! ```text
 //!   Table ──┐                        ┌─ netlink: elements and balanced chains, which change with every task
 //!           ├─ Change::between ─ apply
-//!   Table ──┘                        └─ nft: everything else, and whole tables
+//!   Table ──┘                        └─ nft: rules in its language, and their tables
 //! ```
 //! [`Table`] and [`Change`] are pure; both render to scripts for `nft` by `to_string`. [`apply`] applies them in one transaction. With 30
 //! tasks on a board, a changed endpoint concerns 31 tables, so such changes go by netlink and need no process.
@@ -25,8 +25,10 @@ mod refused;
 mod table;
 mod value;
 
-pub use apply::{apply, by_netlink, by_nft, has_table, remove};
+pub use apply::{apply, by_netlink, by_nft, has_table, remove, replace_by_netlink};
 pub use change::{Change, Elements};
 pub use error::{Error, KernelError};
-pub use table::{Balance, Chain, Data, DataType, Family, Rule, Set, Shift, Table, TableId, Values};
+pub use table::{
+    Balance, Chain, Data, DataType, Family, NAT_OUTPUT, Redirect, Rule, Set, Shift, Table, TableId, Values,
+};
 pub use value::{Type, Value};

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use crate::{
-    Balance, Chain, Change, Data, DataType, Elements, Family, Rule, Set, Shift, Table, TableId, Value,
-    Values,
+    Balance, Chain, Change, Data, DataType, Elements, Family, Redirect, Rule, Set, Shift, Table, TableId,
+    Value, Values,
     value::{text, type_names},
 };
 
@@ -99,6 +99,13 @@ fn write_chain(f: &mut fmt::Formatter<'_>, family: Family, name: &str, chain: &C
         match rule {
             Rule::Nft(rule) | Rule::Optional(rule) => writeln!(f, "\t\t{rule}")?,
             Rule::Balance(rule) => write_balance(f, family, rule)?,
+            Rule::Redirect(Redirect { protocol, from, to }) => {
+                let (address, port) = (from.ip(), from.port());
+                writeln!(
+                    f,
+                    "\t\tip daddr {address} {protocol} dport {port} dnat to {address}:{to}"
+                )?;
+            }
         }
     }
     f.write_str("\t}\n")

@@ -8,6 +8,7 @@ use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     fmt,
+    net::SocketAddrV4,
 };
 
 use model::PortProtocol;
@@ -101,6 +102,9 @@ pub enum Data {
     Jump(String),
 }
 
+/// The hook at which the destinations of a namespace's own connections are translated.
+pub const NAT_OUTPUT: &str = "nat hook output priority -100";
+
 /// A chain of rules.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Chain {
@@ -119,6 +123,19 @@ pub enum Rule {
     Optional(Cow<'static, str>),
     /// One that hands out connections.
     Balance(Balance),
+    /// One that leads an address's port to another port.
+    Redirect(Redirect),
+}
+
+/// A rule of an IPv4 table that changes the port of connections to one address. Every task has such rules, so they are made without nft.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Redirect {
+    /// The protocol whose connections these are.
+    pub protocol: PortProtocol,
+    /// The address and port that are called.
+    pub from: SocketAddrV4,
+    /// The port that answers.
+    pub to: u16,
 }
 
 /// A rule that hands new connections to several destinations one after the other: true round robin.
@@ -206,7 +223,7 @@ impl Table {
         let rules = self.chains.values().flat_map(|chain| &chain.rules);
         rules.filter_map(|rule| match rule {
             Rule::Optional(text) => Some(text),
-            Rule::Nft(_) | Rule::Balance(_) => None,
+            Rule::Nft(_) | Rule::Balance(_) | Rule::Redirect(_) => None,
         })
     }
 }

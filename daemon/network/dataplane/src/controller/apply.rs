@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::board_network::BoardNetwork;
 use crate::{Error, ports};
 
-/// For so long after everything was reconciled, a map that changes only the members of networks is applied to those networks alone. A later
+/// For so long after everything was reconciled, a map that only adds networks or changes their members is applied to those networks alone. A later
 /// map also repairs what other programs have changed.
 const TRUSTED: Duration = Duration::from_secs(30);
 
@@ -75,6 +75,7 @@ impl BoardNetwork {
 
     /// Applies the members of some networks to the kernel's tables, the tasks in those networks, and the board's packet filter.
     async fn apply_members(&mut self, networks: &BTreeSet<u32>) -> Result<(), Error> {
+        self.add_overlays(networks).await?;
         self.update_neighbours(networks, &[]).await?;
         let attachments = self.desired.attachments().iter();
         let concerned = attachments.filter(|(_, attachment)| {

@@ -1,6 +1,6 @@
 //! The links that overlay networks consist of on this board: bridges, tunnels, and the WireGuard device around encrypted ones.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use exec::NetworkFailure;
 use model::network_map::Overlay;
@@ -135,6 +135,24 @@ impl BoardNetwork {
             self.applied_task_rules.clear();
         }
         touched
+    }
+
+    /// Makes the links of those of these networks that the board lacks. They must need no paths but the routing mesh's.
+    pub(super) async fn add_overlays(&mut self, networks: &BTreeSet<u32>) -> Result<(), Error> {
+        let mut new = networks.clone();
+        new.retain(|vni| !self.overlays_on_board.contains_key(vni));
+        if !new.is_empty() {
+            self.set_unrouted().await;
+        }
+        for one in new.into_iter().filter_map(|vni| self.desired.overlay(vni)) {
+            let plan = Plan {
+                routed: self.desired.is_routed(one),
+                ..plan(one, self.paths.link_mtu, None, &[])
+            };
+            let (overlay_links, _) = overlay::ensure(&self.links, &plan, &[]).await?;
+            self.overlays_on_board.insert(one.vni, overlay_links);
+        }
+        Ok(())
     }
 
     /// Removes the tunnel of a network that must not go in the clear, if it does. One that is bound to WireGuard may stay.

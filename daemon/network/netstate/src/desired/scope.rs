@@ -1,13 +1,13 @@
 //! The part of a board's network that a new network map concerns.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::network_map::{NetworkMap, Overlay};
 
 /// What has to be reconciled after a new network map.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scope {
-    /// The tasks, services, boards or published ports in the networks of these numbers. No link has to change.
+    /// The tasks, services, boards or published ports in the networks of these numbers, which may be new. No existing link has to change.
     Members(BTreeSet<u32>),
     /// Everything. A map that changes nothing has this scope too: a map is repeated after a failure, and by a new leader.
     Whole,
@@ -16,14 +16,22 @@ pub enum Scope {
 impl Scope {
     /// The scope of the change from one map to another.
     pub(super) fn between(before: &NetworkMap, after: &NetworkMap) -> Self {
-        if before.key != after.key || before.networks.len() != after.networks.len() {
+        if before.key != after.key {
             return Self::Whole;
         }
         let has_other_ports = before.ports != after.ports
             || before.bound_ports != after.bound_ports
             || before.board_ports != after.board_ports;
         let mut changed = BTreeSet::new();
-        for (old, new) in before.networks.iter().zip(&after.networks) {
+        let mut left: BTreeMap<u32, &Overlay> = before.networks.iter().map(|old| (old.vni, old)).collect();
+        for new in &after.networks {
+            let Some(old) = left.remove(&new.vni) else {
+                if !uses_mesh_paths(new, after) {
+                    return Self::Whole;
+                }
+                changed.insert(new.vni);
+                continue;
+            };
             if old == new && !(new.ingress && has_other_ports) {
                 continue;
             }
@@ -34,7 +42,7 @@ impl Scope {
             }
             changed.insert(new.vni);
         }
-        match changed.is_empty() {
+        match changed.is_empty() || !left.is_empty() {
             true => Self::Whole,
             false => Self::Members(changed),
         }
@@ -113,7 +121,12 @@ mod tests {
             Scope::Whole
         );
         assert_eq!(scope(&|map| map.networks[6].encrypted = true), Scope::Whole);
-        assert_eq!(scope(&|map| map.networks.push(network(51))), Scope::Whole);
+        assert_eq!(
+            scope(&|map| map.networks.insert(3, network(51))),
+            Scope::Members([51].into())
+        );
+        assert_eq!(scope(&|map| map.networks[6].vni = 51), Scope::Whole);
+        assert_eq!(scope(&|map| drop(map.networks.pop())), Scope::Whole);
         assert_eq!(scope(&|map| map.number += 1), Scope::Whole);
 
         let mut known = before.clone();

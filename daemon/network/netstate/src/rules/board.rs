@@ -9,7 +9,7 @@ use model::{
     PortProtocol,
     network_map::{Overlay, TUNNEL_PORT},
 };
-use nftables::{Balance, Family, Rule, Set, Table, TableId, Type, Value, Values};
+use nftables::{Balance, Family, NAT_OUTPUT, Rule, Set, Table, TableId, Type, Value, Values};
 
 use super::ranges::{self, add_ranges, jump};
 use super::{NO_TRIES, OF_PROGRAM, add_prompting, between_boards, board_ipv6, floating};
@@ -123,8 +123,10 @@ fn add_addresses(table: &mut Table, desired: &DesiredState) {
     table.set("overlays", Set::new(&[Type::Link], links));
     let within = bridges().map(|bridge| vec![bridge.clone(), bridge]);
     table.set("within", Set::new(&[Type::Link, Type::Link], within));
-    let there = overlays.iter().flat_map(|overlay| endpoints(desired, overlay));
-    table.set("endpoints", Set::new(&[Type::Link, Type::Ipv4], there));
+    table.set(
+        "endpoints",
+        Set::new(&[Type::Link, Type::Ipv4], endpoints(desired)),
+    );
     let boards = overlays.iter().flat_map(|overlay| {
         let peers = overlay.peers.iter().map(|peer| peer.address);
         peers.chain([overlay.board])
@@ -142,19 +144,17 @@ fn addresses(all: impl Iterator<Item = Ipv4Addr>) -> Set {
     Set::new(&[Type::Ipv4], all.map(|address| vec![address.into()]))
 }
 
-/// All that is in a network, with its bridge: the managers' list, and the endpoints that are on this board already.
-fn endpoints(desired: &DesiredState, overlay: &Overlay) -> impl Iterator<Item = Values> {
-    let vni = overlay.vni;
-    let local_endpoints = desired
+/// All that is in the networks, each with its bridge: the managers' lists, and the endpoints that are on this board already.
+fn endpoints(desired: &DesiredState) -> impl Iterator<Item = Values> {
+    let overlays = desired.network_map().networks.iter();
+    let listed = overlays.flat_map(|overlay| overlay.endpoints.iter().map(|one| (overlay.vni, one.address)));
+    let local = desired
         .remaining()
         .flat_map(|attachment| &attachment.local_endpoints);
-    let connected = local_endpoints
-        .filter(move |local_endpoint| local_endpoint.vni == vni)
-        .map(|local_endpoint| local_endpoint.address);
-    let addresses = overlay.endpoints.iter().map(|one| one.address);
-    addresses
-        .chain(connected)
-        .map(move |address| vec![Value::Link(bridge_name(vni)), address.into()])
+    let local = local.filter(|one| desired.overlay(one.vni).is_some());
+    let all: BTreeSet<_> = listed.chain(local.map(|one| (one.vni, one.address))).collect();
+    all.into_iter()
+        .map(|(vni, address)| vec![Value::Link(bridge_name(vni)), address.into()])
 }
 
 /// Chains that lead connections to published ports, and lend them an address for the way back.
@@ -170,7 +170,7 @@ fn add_translations(table: &mut Table, desired: &DesiredState) {
     );
     table.base_chain(
         "from_board",
-        "nat hook output priority -100",
+        NAT_OUTPUT,
         ["meta nfproto ipv4 fib daddr type local jump published".into()],
     );
     add_lookups(table, desired);

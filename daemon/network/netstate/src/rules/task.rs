@@ -6,7 +6,7 @@ use std::{
 };
 
 use model::{DualStack, network_map::Overlay};
-use nftables::{Balance, Family, Rule, Set, Table, TableId, Type, Value};
+use nftables::{Balance, Family, NAT_OUTPUT, Rule, Set, Table, TableId, Type, Value};
 
 use super::{NO_TRIES, PolicyRoutes, add_prompting};
 use crate::Mac;
@@ -79,11 +79,7 @@ fn ipv4(
     add_isolation(&mut table, desired, attachment);
     add_calls_of_boards(&mut table, "arriving", policy_routes);
     add_calls_of_tasks(&mut table, desired, attachment);
-    table.base_chain(
-        "calling",
-        "nat hook output priority -100",
-        ["ip daddr vmap @virtual".into()],
-    );
+    table.base_chain("calling", NAT_OUTPUT, ["ip daddr vmap @virtual".into()]);
     add_gone(
         &mut table,
         Some("meta l4proto sctp reject with icmp type prot-unreachable"),
@@ -161,11 +157,7 @@ fn ipv6(attachment: &Attachment, overlays: &[&Overlay]) -> Table {
     let there = there.map(|address: Ipv6Addr| vec![address.into()]);
     table.set("there", Set::new(&[Type::Ipv6], there));
     add_prompting(&mut table);
-    table.base_chain(
-        "calling",
-        "nat hook output priority -100",
-        ["ip6 daddr vmap @virtual".into()],
-    );
+    table.base_chain("calling", NAT_OUTPUT, ["ip6 daddr vmap @virtual".into()]);
     // The packet filter has no such answer for SCTP over IPv6: its caller waits.
     add_gone(&mut table, None);
     let leaving = both.iter().map(DualStack::subnet);

@@ -136,17 +136,22 @@ fn byte_orders(kind: &Kind) -> Vec<u8> {
 }
 
 /// Goes on with one protocol only.
-fn only(protocol: PortProtocol) -> Vec<ListAttribute<ExpressionAttribute>> {
+pub(super) fn only(protocol: PortProtocol) -> Vec<ListAttribute<ExpressionAttribute>> {
     let load = Expressions::Meta(vec![
         Meta::Key(MetaKey::L4Proto),
         Meta::DestinationRegister(Register::Reg1),
     ]);
-    let compare = Expressions::Cmp(vec![
+    vec![load.into(), equals(vec![protocol_number(protocol)])]
+}
+
+/// Goes on only if the first register has this value.
+pub(super) fn equals(value: Vec<u8>) -> ListAttribute<ExpressionAttribute> {
+    Expressions::Cmp(vec![
         Cmp::SourceRegister(Register::Reg1),
         Cmp::Op(Operator::Equal),
-        Cmp::Data(DataAttribute::Value(vec![protocol_number(protocol)])),
-    ]);
-    vec![load.into(), compare.into()]
+        Cmp::Data(DataAttribute::Value(value)),
+    ])
+    .into()
 }
 
 fn hand_out(kind: &Kind, count: u32, map: u32) -> [ListAttribute<ExpressionAttribute>; 3] {

@@ -3,16 +3,21 @@
 use netlink_packet_netfilter::{
     NetfilterHeader, NetfilterMessage, NetfilterMessageInner, NetfilterProtoFamily, NetfilterSubsystem,
     nftables::{
-        ChainAttribute, ChainMessage, DataAttribute, ExpressionAttribute, ListAttribute, NfTablesMessage,
-        RuleAttribute, RuleMessage, SetAttribute, SetElementAttribute, SetElementList, SetElementMessage,
-        SetMessage, Verdict, VerdictAttribute,
+        ChainAttribute, ChainMessage, DataAttribute, ExpressionAttribute, Hook, InetHookNumber,
+        ListAttribute, NfTablesMessage, RuleAttribute, RuleMessage, SetAttribute, SetElementAttribute,
+        SetElementList, SetElementMessage, SetMessage, TableAttribute, TableMessage, Verdict,
+        VerdictAttribute,
     },
     none::ControlMessage,
 };
+use nix::libc::NF_IP_PRI_NAT_DST;
 use rtnetlink::packet_core::{NLM_F_ACK, NLM_F_APPEND, NLM_F_CREATE, NLM_F_REQUEST, NetlinkMessage};
 
 use super::balance::{BalanceMessages, NAMELESS, to_first};
-use crate::{Balance, Chain, Change, Data, Elements, Family, Rule, TableId, Values, value::bytes};
+use super::redirect;
+use crate::{
+    Balance, Chain, Change, Data, Elements, Family, NAT_OUTPUT, Rule, Table, TableId, Values, value::bytes,
+};
 
 /// Elements in one message: some 80 bytes each, and an attribute has 64 KiB at most.
 const AT_ONCE: usize = 500;
@@ -30,11 +35,7 @@ pub struct Batch {
 impl Batch {
     /// The messages of a change; none if it is empty, or one that only `nft` can make.
     pub fn of(change: &Change<'_>) -> Option<Self> {
-        let mut messages = Messages {
-            table: change.table,
-            list: Vec::new(),
-            maps: 0,
-        };
+        let mut messages = Messages::new(change.table);
         for elements in &change.removed_elements {
             messages.elements(elements, false);
         }
@@ -53,10 +54,25 @@ impl Batch {
             let chain = messages.chain(chain);
             messages.add(0, NfTablesMessage::DeleteChain(chain));
         }
-        Some(Batch {
-            table: change.table,
-            bytes: messages.into_bytes()?,
-        })
+        messages.into_batch()
+    }
+
+    /// The messages that replace a table, whether or not there is one; none if only `nft` can make it.
+    pub fn replacing(table: &Table) -> Option<Self> {
+        if !table.sets.is_empty() || !table.shifts.is_empty() {
+            return None;
+        }
+        let mut messages = Messages::new(table.id);
+        let named = || TableMessage {
+            attributes: vec![TableAttribute::Name(table.id.name.to_owned())],
+        };
+        messages.add(NLM_F_CREATE, NfTablesMessage::NewTable(named()));
+        messages.add(0, NfTablesMessage::DeleteTable(named()));
+        messages.add(NLM_F_CREATE, NfTablesMessage::NewTable(named()));
+        for (name, chain) in &table.chains {
+            messages.fill(name, chain)?;
+        }
+        messages.into_batch()
     }
 }
 
@@ -68,6 +84,14 @@ struct Messages {
 }
 
 impl Messages {
+    fn new(table: TableId) -> Self {
+        Self {
+            table,
+            list: Vec::new(),
+            maps: 0,
+        }
+    }
+
     fn add(&mut self, flags: u16, message: NfTablesMessage) {
         let header = NetfilterHeader::new(protocol_family(self.table.family), 0, 0);
         self.list.push(numbered(flags, header, message));
@@ -102,21 +126,31 @@ impl Messages {
         }
     }
 
-    /// Makes a chain with its rules. None if `nft` has to: if packets come to it at a hook, or a rule is in nft's language.
+    /// Makes a chain with its rules. None if `nft` has to: if a rule is in nft's language, or the hook is another than [`NAT_OUTPUT`].
     fn fill(&mut self, name: &str, chain: &Chain) -> Option<()> {
-        if chain.hook.is_some() {
-            return None;
+        let mut made = self.chain(name);
+        match chain.hook {
+            None => {}
+            Some(NAT_OUTPUT) => made.attributes.extend([
+                ChainAttribute::Type("nat".to_owned()),
+                ChainAttribute::Hook(vec![
+                    Hook::Number(InetHookNumber::LocalOut.into()),
+                    Hook::Priority(NF_IP_PRI_NAT_DST.cast_unsigned()),
+                ]),
+            ]),
+            Some(_) => return None,
         }
-        let made = self.chain(name);
         self.add(NLM_F_CREATE, NfTablesMessage::NewChain(made));
         for rule in &chain.rules {
-            let Rule::Balance(rule) = rule else {
-                return None;
+            let expressions = match rule {
+                Rule::Balance(rule) if rule.has_turns() => {
+                    self.turns(name, rule).and_then(|()| to_first(rule))
+                }
+                Rule::Balance(rule) => to_first(rule),
+                Rule::Redirect(rule) => redirect::expressions(rule),
+                Rule::Nft(_) | Rule::Optional(_) => None,
             };
-            if rule.has_turns() {
-                self.turns(name, rule)?;
-            }
-            self.append(name, to_first(rule)?);
+            self.append(name, expressions?);
         }
         Some(())
     }
@@ -163,7 +197,7 @@ impl Messages {
 
     /// Only the last change asks to be confirmed: answers to thousands would not fit into the socket. It comes when all is done.
     /// (Before Linux 6.10 the end itself is never confirmed.)
-    fn into_bytes(mut self) -> Option<Vec<u8>> {
+    fn into_batch(mut self) -> Option<Batch> {
         self.list.last_mut()?.header.flags |= NLM_F_ACK;
         let about = u8::from(NetfilterSubsystem::NfTables).into();
         let edge = |edge| {
@@ -177,7 +211,10 @@ impl Messages {
             bytes.resize(from + message.buffer_len(), 0);
             message.serialize(&mut bytes[from..]);
         }
-        Some(bytes)
+        Some(Batch {
+            table: self.table,
+            bytes,
+        })
     }
 }
 

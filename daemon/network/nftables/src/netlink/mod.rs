@@ -3,6 +3,7 @@
 mod balance;
 mod batch;
 mod query;
+mod redirect;
 mod transaction;
 
 pub use batch::Batch;
