@@ -65,6 +65,7 @@ pub fn all(lab: &Lab, nodes: u16, tell: impl FnMut(&str, String)) -> Result<()> 
         shared: Arc::new(shared),
         nodes: nodes.into(),
         tasks: 0,
+        sessions: 0,
         tell,
     };
     run.join()?;
@@ -83,6 +84,8 @@ struct Run<'a, T> {
     nodes: usize,
     /// Tasks that the managers have accepted.
     tasks: usize,
+    /// The sessions that there had been when all nodes had joined.
+    sessions: usize,
     tell: T,
 }
 
@@ -95,6 +98,7 @@ impl<T: FnMut(&str, String)> Run<'_, T> {
         }
         let time = self.reach(self.nodes, since, |counts| &counts.served);
         (self.tell)(&format!("{} nodes join and have sessions", self.nodes), time);
+        self.sessions = self.shared.counts.sessions.load(Relaxed);
         self.tell_usage("joining", before, 1.0)?;
         self.tell_memory("with the nodes")
     }
@@ -161,8 +165,10 @@ impl<T: FnMut(&str, String)> Run<'_, T> {
         let shared = self.shared.clone();
         let (sessions, started) = (&shared.counts.sessions, &shared.counts.started);
         let before = (sessions.load(Relaxed), started.load(Relaxed));
-        let lost = before.0.saturating_sub(shared.counts.served.load(Relaxed));
-        (self.tell)("sessions lost so far", lost.to_string());
+        (self.tell)(
+            "sessions lost since all had joined",
+            (before.0 - self.sessions).to_string(),
+        );
         let mut others = self.lab.boards().iter();
         let other = others.find(|board| board.name() != self.leader.name());
         let other = other.context("the lab has one board")?;

@@ -8,6 +8,7 @@ use crate::worker::Worker;
 use async_trait::async_trait;
 use model::Backoff;
 use rand::RngExt as _;
+use rpc::Pace;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -24,7 +25,7 @@ const STABLE: Duration = Duration::from_secs(8);
 #[async_trait]
 pub trait Uplink: Send + Sync + 'static {
     /// A connection to a manager; to the one at `hint` if another manager said that it leads.
-    async fn connect(&self, hint: Option<SocketAddr>) -> Result<Channel, String>;
+    async fn connect(&self, hint: Option<SocketAddr>, pace: Pace) -> Result<Channel, String>;
 
     /// Ends once this node knows that another manager leads than when it was asked: sooner than a leader that was cut
     /// off shows by its silence.
@@ -68,7 +69,8 @@ async fn reconnect(
         let begun = Instant::now();
         let mut address = me.address.clone();
         let called_from = *address.borrow_and_update();
-        let ended = match uplink.connect(hint.take()).await {
+        let pace = session_state.borrow().pace;
+        let ended = match uplink.connect(hint.take(), pace).await {
             Ok(channel) => tokio::select! {
                 ended = session(worker, me, channel, session_state) => ended,
                 () = uplink.led_anew() => Status::unavailable("the leader has changed"),

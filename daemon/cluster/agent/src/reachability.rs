@@ -33,11 +33,12 @@ pub(crate) async fn unreachable(
     mut heartbeats: watch::Receiver<Option<Instant>>,
     session_state: &watch::Sender<SessionState>,
 ) -> Leader {
+    let pace = session_state.borrow().pace;
     loop {
         let last = *heartbeats.borrow_and_update();
         let silence = async {
             match last {
-                Some(at) => tokio::time::sleep_until(at + rpc::SILENCE).await,
+                Some(at) => tokio::time::sleep_until(at + pace.silence()).await,
                 None => std::future::pending().await,
             }
         };

@@ -15,6 +15,7 @@ use crate::worker::Worker;
 use exec::File;
 use model::network_map::{NetworkMap, NetworkMapChange};
 use model::{FileKey, Hidden, JoinKeyUpdate, NodeDescription, Protocol, Task, TaskId, TaskState, Timestamp};
+use rpc::Pace;
 use rpc::parts::PartialMessage;
 use rpc::proto::sessions_client::SessionsClient;
 use rpc::proto::{self, FromLeader, FromNode, from_leader, from_node};
@@ -44,8 +45,9 @@ pub(crate) async fn session(
         }
     };
     let (out, outgoing) = mpsc::channel(64);
+    let pace = session_state.borrow().pace;
     let first = FromNode {
-        message: Some(from_node::Message::Hello(hello(worker, me, &description))),
+        message: Some(from_node::Message::Hello(hello(worker, me, &description, pace))),
     };
     if out.send(first).await.is_err() {
         return Status::internal("opening the session's stream failed");
@@ -60,7 +62,7 @@ pub(crate) async fn session(
         Err(status) => return status,
     };
     let (leader_heartbeat, leader_heartbeats) = watch::channel(None);
-    let (heartbeat_period, period) = watch::channel(rpc::HEARTBEAT);
+    let (heartbeat_period, period) = watch::channel(pace.heartbeat());
     let heartbeats = heartbeats::send(me, out.clone(), period);
     let session = Session {
         worker,
@@ -91,7 +93,7 @@ pub(crate) async fn session(
 }
 
 /// The node's first message: who it is, and what it has from earlier sessions.
-fn hello(worker: &Worker, me: &NodeInfo, description: &NodeDescription) -> proto::Hello {
+fn hello(worker: &Worker, me: &NodeInfo, description: &NodeDescription, pace: Pace) -> proto::Hello {
     let raft_numbers = *me.raft_numbers.borrow();
     proto::Hello {
         description: rpc::encode(description),
@@ -106,6 +108,7 @@ fn hello(worker: &Worker, me: &NodeInfo, description: &NodeDescription) -> proto
         time_ms: Timestamp::now().as_millisecond(),
         card_history: Some(me.card_history.clone()),
         board_public: me.board_public.clone(),
+        is_slow: pace.is_slow,
     }
 }
 
@@ -229,9 +232,20 @@ impl Session<'_> {
         match message {
             from_leader::Message::Welcome(welcome) => {
                 check_leader(welcome.protocol)?;
+                let pace = Pace {
+                    is_slow: welcome.is_slow,
+                };
+                if self
+                    .session_state
+                    .send_if_modified(|state| std::mem::replace(&mut state.pace, pace) != pace)
+                {
+                    return Err(Status::unavailable(
+                        "reconnecting with the heartbeats for the cluster's size",
+                    ));
+                }
                 let period = Duration::from_millis(u64::from(welcome.heartbeat_ms).clamp(100, 600_000));
                 // The routing mesh needs to detect dead nodes quickly, however long the leader's period is.
-                self.heartbeat_period.send_replace(period.min(rpc::HEARTBEAT));
+                self.heartbeat_period.send_replace(period.min(pace.heartbeat()));
                 tracing::info!("session with the leader established");
                 self.session_state
                     .send_modify(|state| (state.connected, state.trouble) = (true, None));

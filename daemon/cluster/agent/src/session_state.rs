@@ -26,6 +26,8 @@ pub struct SessionState {
     pub volume_names: BTreeSet<String>,
     /// Counts how often leaders have told the node to read the image names.
     pub image_name_changes: u64,
+    /// The pace of this session and the next, as the last leader asked for it.
+    pub pace: rpc::Pace,
     /// True while there is a session.
     pub connected: bool,
     /// When the last session ended, or the first attempt at one failed.

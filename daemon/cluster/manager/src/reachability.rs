@@ -10,6 +10,7 @@
 //! `reported_state/losses.rs` decides when a witness's word counts.
 
 use crate::ManagerContext;
+use crate::reported_state::session_pace;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use model::NodeId;
@@ -50,7 +51,7 @@ pub(crate) async fn watch(manager: &ManagerContext) {
             let result = results.get(id);
             result.is_some_and(|(at, probed)| *probed != Probed::Silent && at.elapsed() < PROBE_INTERVAL)
         };
-        let mut due = manager.reported.silent(&view, rpc::SILENCE);
+        let mut due = manager.reported.silent(&view, session_pace(&view).silence());
         due.retain(|id| !has_just_answered(id));
         // Boards that are off for good must not keep others from being probed.
         due.sort_by_key(|id| results.get(id).map(|(at, _)| *at));

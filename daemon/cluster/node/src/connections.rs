@@ -33,6 +33,7 @@ impl Connections {
         own: watch::Receiver<Arc<BTreeSet<IpAddr>>>,
     ) -> Self {
         let dialer = Dialer {
+            pace: rpc::Pace::default(),
             clock,
             timeout: DIAL_TIMEOUT,
             own,

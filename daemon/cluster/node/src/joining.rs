@@ -370,7 +370,10 @@ where
 {
     let mut hint = None;
     for _ in 0..4 {
-        let channel = uplink.connect(hint).await.map_err(|error| anyhow!(error))?;
+        let channel = uplink
+            .connect(hint, rpc::Pace::default())
+            .await
+            .map_err(|error| anyhow!(error))?;
         let answered = tokio::time::timeout(ANSWER_TIMEOUT, ask(MembershipClient::new(channel)))
             .await
             .context("no answer")?;

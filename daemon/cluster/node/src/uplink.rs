@@ -5,6 +5,7 @@ use crate::{addresses, candidates};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use pki::Expected;
+use rpc::{Dialer, Pace};
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -30,7 +31,7 @@ pub(crate) struct Uplink {
 
 #[async_trait]
 impl agent::Uplink for Uplink {
-    async fn connect(&self, hint: Option<SocketAddr>) -> Result<Channel, String> {
+    async fn connect(&self, hint: Option<SocketAddr>, pace: Pace) -> Result<Channel, String> {
         let node = &self.node;
         let places = self.places();
         *self.sought.lock() = places.clone();
@@ -38,7 +39,7 @@ impl agent::Uplink for Uplink {
         // Others may know of the leader what this board's store does not yet; of itself nobody knows more.
         if let Some(leader) = places.leader.filter(|leader| hint.is_none() || *leader == me) {
             tokio::select! {
-                dialed = self.dial(&places.at, Expected::Node(leader)) => if let Ok(channel) = dialed {
+                dialed = self.dial(&places.at, Expected::Node(leader), pace) => if let Ok(channel) = dialed {
                     return Ok(channel);
                 },
                 () = self.led_anew() => return Err(LED_ANEW.to_owned()),
@@ -58,7 +59,7 @@ impl agent::Uplink for Uplink {
             return Err("no manager address is known".to_owned());
         }
         let found = tokio::select! {
-            found = self.dial(&all, Expected::AnyManager) => found,
+            found = self.dial(&all, Expected::AnyManager, pace) => found,
             () = self.led_anew() => return Err(LED_ANEW.to_owned()),
         };
         // This board may have taken over meanwhile.
@@ -195,15 +196,18 @@ impl Uplink {
         }
     }
 
-    async fn dial(&self, addresses: &[SocketAddr], expected: Expected) -> anyhow::Result<Channel> {
+    async fn dial(
+        &self,
+        addresses: &[SocketAddr],
+        expected: Expected,
+        pace: Pace,
+    ) -> anyhow::Result<Channel> {
         let identity = self.node.identity.borrow().clone();
         let config = pki::tls::client_config(&identity, expected, &self.node.trust, &[rpc::ALPN])?;
-        Ok(self
-            .node
-            .connections
-            .dialer
-            .dial(addresses, config)
-            .await?
-            .channel)
+        let dialer = Dialer {
+            pace,
+            ..self.node.connections.dialer.clone()
+        };
+        Ok(dialer.dial(addresses, config).await?.channel)
     }
 }

@@ -1,5 +1,6 @@
 //! One connection to a node: HTTP/2 over TLS, until it is closed or this board loses the source address.
 
+use crate::Pace;
 use futures::future::BoxFuture;
 use hyper_util::rt::TokioIo;
 use pki::{Clock, Peer, PeerCertificate};
@@ -75,10 +76,11 @@ pub(crate) async fn connect(
     config: Arc<rustls::ClientConfig>,
     clock: &Clock,
     own: Option<OwnAddresses>,
+    pace: Pace,
 ) -> Result<Dialed, DialError> {
     let stream = crate::segments::connect(address).await;
     let stream = stream.map_err(|error| DialError::Io(address, error))?;
-    handshake(stream, address, config, clock, own).await
+    handshake(stream, address, config, clock, own, pace).await
 }
 
 /// Begins TLS and HTTP/2 on a TCP connection to `address`.
@@ -91,6 +93,7 @@ pub async fn handshake(
     config: Arc<rustls::ClientConfig>,
     clock: &Clock,
     own: Option<OwnAddresses>,
+    pace: Pace,
 ) -> Result<Dialed, DialError> {
     let io = |error| DialError::Io(address, error);
     prepare(&stream).map_err(io)?;
@@ -110,7 +113,7 @@ pub async fn handshake(
         over: Some(Box::pin(over(from, own, cut.clone()))),
         _end: End(alive.clone()),
     };
-    let channel = channel(watched)
+    let channel = channel(watched, pace)
         .await
         .map_err(|error| DialError::Http(address, error))?;
     Ok(Dialed {
@@ -160,7 +163,7 @@ fn own_reason(error: std::io::Error) -> std::io::Error {
 }
 
 /// HTTP/2 over the one stream; pings notice a peer that was cut off.
-async fn channel(stream: WatchedStream) -> Result<Channel, tonic::transport::Error> {
+async fn channel(stream: WatchedStream, pace: Pace) -> Result<Channel, tonic::transport::Error> {
     let once = parking_lot::Mutex::new(Some(stream));
     let connector = tower::service_fn(move |_| {
         let stream = once.lock().take();
@@ -171,8 +174,8 @@ async fn channel(stream: WatchedStream) -> Result<Channel, tonic::transport::Err
         }
     });
     Endpoint::from_static("http://node")
-        .http2_keep_alive_interval(Duration::from_secs(1))
-        .keep_alive_timeout(Duration::from_secs(2))
+        .http2_keep_alive_interval(pace.scale(Duration::from_secs(1)))
+        .keep_alive_timeout(pace.scale(Duration::from_secs(2)))
         .keep_alive_while_idle(true)
         .initial_stream_window_size(crate::STREAM_WINDOW)
         .initial_connection_window_size(crate::CONNECTION_WINDOW)

@@ -1,5 +1,6 @@
 //! Dialing another machine, at the likeliest of its addresses first.
 
+use crate::Pace;
 use crate::connection::{DialError, Dialed, OwnAddresses, connect};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -20,6 +21,8 @@ pub struct Dialer {
     pub timeout: Duration,
     /// The addresses that this board has.
     pub own: OwnAddresses,
+    /// Of the pings by which a connection notices a silent peer.
+    pub pace: Pace,
 }
 
 impl Dialer {
@@ -42,6 +45,7 @@ impl Dialer {
                     config.clone(),
                     &self.clock,
                     Some(self.own.clone()),
+                    self.pace,
                 ));
                 dialing.push(within(self.timeout, address, connecting));
             }
@@ -67,7 +71,7 @@ pub async fn dial(
     clock: &Clock,
     timeout: Duration,
 ) -> Result<Dialed, DialError> {
-    let connecting = Box::pin(connect(address, config, clock, None));
+    let connecting = Box::pin(connect(address, config, clock, None, Pace::default()));
     within(timeout, address, connecting).await
 }
 
@@ -107,6 +111,7 @@ mod tests {
             std::future::pending::<()>().await;
         });
         let dialer = Dialer {
+            pace: Pace::default(),
             clock: clock.clone(),
             timeout: Duration::from_secs(60),
             own: watch::channel(Arc::default()).1,

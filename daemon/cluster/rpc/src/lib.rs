@@ -15,6 +15,7 @@ mod caller;
 mod connection;
 mod dial;
 mod logs;
+mod pace;
 pub mod parts;
 mod pool;
 mod probe;
@@ -29,6 +30,7 @@ use serde::Serialize;
 pub use caller::Caller;
 pub use connection::{DialError, Dialed, OwnAddresses, handshake};
 pub use dial::{Dialer, dial};
+pub use pace::Pace;
 pub use pool::{Pool, PoolError};
 pub use probe::{Probed, probe};
 pub use protocol::ask_protocol;
@@ -56,7 +58,7 @@ pub const STREAM_WINDOW: u32 = 256 << 10;
 /// The same of a whole connection: as much as all its calls may have waiting, so that one that nobody reads holds up no other.
 pub const CONNECTION_WINDOW: u32 = MAX_STREAMS * STREAM_WINDOW;
 
-/// Between two heartbeats, which both sides of a session send.
+/// Between two heartbeats, which both sides of a session send, at the usual [`Pace`].
 pub const HEARTBEAT: std::time::Duration = std::time::Duration::from_millis(400);
 /// More than two missed heartbeats: then the other side is probed.
 pub const SILENCE: std::time::Duration = std::time::Duration::from_millis(900);

@@ -119,6 +119,7 @@ mod tests {
     async fn nodes_that_are_gone_are_forgotten() {
         let clock = pki::Clock::system();
         let dialer = Dialer {
+            pace: crate::Pace::default(),
             clock: clock.clone(),
             timeout: Duration::from_secs(60),
             own: watch::channel(Arc::default()).1,

@@ -6,7 +6,7 @@
 //!   172.30.131.0/24   block of the board at 10.0.0.3 ┘
 //! ```
 //! Each board derives all blocks from the boards' addresses in the ingress network. So nothing is stored, a container's start
-//! changes no network map, and the leader may be of any release.
+//! changes no network map, and the leader may be of any release. The addresses of the [`holders`] are enough for that.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,6 +15,8 @@ use std::{
 
 use model::network_map::Overlay;
 use model::{Subnet, TaskId};
+
+use crate::BridgeSubnet;
 
 /// Length of a block's prefix, in bits.
 const BLOCK_PREFIX: u8 = 24;
@@ -70,6 +72,14 @@ impl DefaultNetwork {
             .map(|step| Ipv4Addr::from(first + (start + step) % BLOCK_CAPACITY))
             .find(|address| !is_used(*address))
     }
+}
+
+/// Those of these boards that have a block. Any set of boards that includes them gives each of them the same block.
+pub fn holders(boards: &BTreeSet<Ipv4Addr>) -> BTreeSet<Ipv4Addr> {
+    let range = BridgeSubnet::LOCAL.cluster_range().into_iter();
+    range
+        .flat_map(|range| blocks(range, boards).into_values())
+        .collect()
 }
 
 /// Assigns blocks to boards by the low bits of their addresses. In a collision the lower address, usually the older board's, wins.
@@ -149,5 +159,19 @@ mod tests {
         used.sort_unstable();
         let all: Vec<_> = (2..=254).map(|last| Ipv4Addr::new(172, 30, 130, last)).collect();
         assert_eq!(used, all);
+    }
+
+    #[test]
+    fn the_holders_are_enough_to_know_all_blocks() {
+        let range = BridgeSubnet::LOCAL.cluster_range().unwrap();
+        // With even steps most boards collide, and take the blocks that are left.
+        for step in [1, 2, 7, 64] {
+            let address = |number: u32| Ipv4Addr::from(0x0a00_0002 + number * step);
+            let all: BTreeSet<Ipv4Addr> = (0..500).map(address).collect();
+            let holders = holders(&all);
+            assert_eq!(holders.len(), 128);
+            let known = &holders | &[130, 257, 499].map(address).into();
+            assert_eq!(blocks(range, &known), blocks(range, &all), "{step}");
+        }
     }
 }

@@ -8,7 +8,7 @@
 //! This crate must not know async, sockets, clocks or the kernel's present state.
 
 mod bridge_subnet;
-mod default_network;
+pub mod default_network;
 pub mod desired;
 mod error;
 mod mac;

@@ -8,6 +8,7 @@ use model::{
     container_id,
 };
 use pki::{BoardKey, Clock, Expected, Identity, Token, Trust};
+use rpc::Pace;
 use rpc::parts::PartialMessage;
 use rpc::proto::membership_client::MembershipClient;
 use rpc::proto::sessions_client::SessionsClient;
@@ -76,6 +77,8 @@ struct Agent {
     tasks: BTreeMap<TaskId, TaskState>,
     /// Whether the session has brought all tasks, and whether it has brought a network map.
     has: (bool, bool),
+    /// As the last leader asked for it.
+    pace: Pace,
 }
 
 /// Runs the agent at `address` until it is dropped.
@@ -86,6 +89,7 @@ pub async fn run(shared: Arc<Shared>, address: Ipv4Addr) {
         address,
         tasks: BTreeMap::new(),
         has: (false, false),
+        pace: Pace::default(),
     };
     let mut backoff = BACKOFF;
     let turn = shared.joins.acquire().await;
@@ -133,7 +137,9 @@ impl Agent {
                 let socket = TcpSocket::new_v4()?;
                 socket.bind((self.address, 0).into())?;
                 if let Ok(stream) = socket.connect(manager).await {
-                    return Ok(rpc::handshake(stream, manager, tls, &Clock::system(), None).await?);
+                    return Ok(
+                        rpc::handshake(stream, manager, tls, &Clock::system(), None, self.pace).await?,
+                    );
                 }
             }
             bail!("no manager accepts connections")
@@ -192,13 +198,14 @@ impl Agent {
             listen: format!("{}:{PORT}", self.address),
             known: rpc::encode(&self.tasks),
             takes_changes: true,
+            is_slow: self.pace.is_slow,
             time_ms: Timestamp::now().as_millisecond(),
             ..Default::default()
         };
         send(from_node::Message::Hello(hello)).await?;
         let mut client = SessionsClient::new(dialed.channel).max_decoding_message_size(rpc::MAX_MESSAGE);
         let mut incoming = client.open(ReceiverStream::new(outgoing)).await?.into_inner();
-        let mut heartbeats = tokio::time::interval(rpc::HEARTBEAT);
+        let mut heartbeats = tokio::time::interval(self.pace.heartbeat());
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut partial = PartialMessage::default();
         loop {
@@ -229,6 +236,12 @@ impl Agent {
                 return partial
                     .push(&part)?
                     .map_or(Ok(None), |whole| self.answer(whole, partial));
+            }
+            Some(from_leader::Message::Welcome(proto::Welcome { is_slow, .. }))
+                if is_slow != self.pace.is_slow =>
+            {
+                self.pace = Pace { is_slow };
+                bail!("reconnecting at another pace")
             }
             Some(from_leader::Message::Assign(assign)) => {
                 self.has.0 |= assign.complete;

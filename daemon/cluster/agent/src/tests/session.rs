@@ -311,6 +311,7 @@ async fn assignments_of_a_leader_whose_protocol_is_too_far_away_are_not_taken() 
         let welcome = from_leader::Message::Welcome(Welcome {
             heartbeat_ms: 1_000,
             protocol,
+            is_slow: false,
         });
         let leader = Leader::sending(vec![welcome, all_tasks(Vec::new())]);
         let (channel, serving) = leader.serve().await;
@@ -355,7 +356,7 @@ struct Way {
 
 #[async_trait]
 impl crate::Uplink for Way {
-    async fn connect(&self, _: Option<std::net::SocketAddr>) -> Result<Channel, String> {
+    async fn connect(&self, _: Option<std::net::SocketAddr>, _: rpc::Pace) -> Result<Channel, String> {
         let _ = self.taken.send(()).await;
         Ok(self.channel.clone())
     }
@@ -392,4 +393,28 @@ async fn a_board_that_calls_from_another_address_begins_a_new_session() {
         () = super::soon(begins_anew) => {}
     }
     serving.abort();
+}
+
+#[tokio::test]
+async fn a_node_reconnects_once_when_its_cluster_changes_its_pace() {
+    let (_dir, _, worker) = open_new().await;
+    let welcome = |is_slow| {
+        from_leader::Message::Welcome(Welcome {
+            heartbeat_ms: 5_000,
+            protocol: model::Protocol::CURRENT.0,
+            is_slow,
+        })
+    };
+    let (reported, session_state) = (Reported::default(), watch::Sender::<SessionState>::default());
+    // The second leader's first word is the pace that the node has by then.
+    for (says, is_slow) in [(vec![true], true), (vec![true, false], false)] {
+        let (channel, serving) = Leader::sending(says.into_iter().map(welcome).collect())
+            .serve()
+            .await;
+        let ended = session(&worker, &reported.node_info(), channel, &session_state).await;
+        assert!(ended.message().starts_with("reconnecting"), "{ended}");
+        assert_eq!(session_state.borrow().pace, rpc::Pace { is_slow });
+        assert_eq!(session_state.borrow().connected, !is_slow);
+        serving.abort();
+    }
 }

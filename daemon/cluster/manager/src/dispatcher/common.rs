@@ -1,6 +1,6 @@
 //! What all nodes are told alike. It takes a look at every node, so sessions share it.
 
-use crate::reported_state::heartbeat_period;
+use crate::reported_state::{heartbeat_period, session_pace};
 use controlapi::alerts;
 use controlapi::image_names::{self, Access};
 use model::alert::{AlertFallback, Alerting};
@@ -13,6 +13,7 @@ use std::time::Duration;
 #[derive(Debug, PartialEq)]
 pub(super) struct Common {
     pub heartbeat_period: Duration,
+    pub pace: rpc::Pace,
     pub managers: Vec<proto::Manager>,
     /// Of trusted nodes.
     pub image_access: Access,
@@ -31,6 +32,7 @@ impl Common {
     pub fn of(view: &View, managers: Vec<proto::Manager>) -> Self {
         Self {
             heartbeat_period: heartbeat_period(view),
+            pace: session_pace(view),
             managers,
             image_access: image_names::trusted_access(view),
             alert_fallback: alerts::fallback(view),

@@ -6,6 +6,7 @@
 #[cfg(test)]
 mod change_tests;
 mod entries;
+mod hubs;
 mod topology;
 
 pub(super) use topology::Topology;
@@ -61,7 +62,7 @@ impl NodeMap {
                 Some(network)
             });
         let with_members = |network: Overlay| {
-            let members = topology.members(&network.id);
+            let members = topology.members_for(me, &network.id);
             (network.id.clone(), (network, members))
         };
         let is_trusted = own.is_some_and(|node| node.is_trusted_by(view.cluster().map(|cluster| &**cluster)));
@@ -161,12 +162,10 @@ impl NodeMap {
     /// A network with those of its members that are not the same in `others`.
     fn without(&self, (network, members): &(Overlay, Members), others: &Members) -> Overlay {
         let peer = |(node, place): (&NodeId, &Place)| {
-            // Without a key there is no way to it but in the clear.
-            let is_reached = *node != self.node && (!network.encrypted || place.key.is_some());
             Some(Peer {
                 node: node.clone(),
                 address: place.address,
-                underlay: place.underlay.filter(|_| is_reached)?,
+                underlay: place.underlay(network.encrypted).filter(|_| *node != self.node)?,
                 key: place.key,
                 mesh_ipv6: network.ingress && place.mesh_ipv6,
             })

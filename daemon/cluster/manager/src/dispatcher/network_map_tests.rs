@@ -462,3 +462,32 @@ fn a_silent_boards_task_takes_no_new_connections_and_keeps_the_open_ones_until_i
     let view = view.apply(view.index() + 1, &replaced).unwrap();
     assert_eq!(sights(&view, &reports, &task), (Some(false), None));
 }
+
+#[test]
+fn in_a_large_mesh_only_nodes_with_its_tasks_hear_of_all_others() {
+    let mesh = network("mesh", "10.0.0.0/16", 4096, true);
+    let member = |number: u16| {
+        let [high, low] = number.to_be_bytes();
+        let mut node = node(&format!("n{number}"), &[("mesh", [10, 0, high, low])]);
+        node.status.addr = Some(format!("192.168.{high}.{low}"));
+        node
+    };
+    let mut all = Transaction::new();
+    all.create(task("t", "n300", &[(&mesh, "10.0.9.7/16")]))
+        .create(mesh);
+    for number in 1..=400 {
+        all.create(member(number));
+    }
+    let (view, reports) = (View::default().apply(1, &all).unwrap(), Reports::default());
+    let peers = |node: &str| of_node(&view, &reports, &node.into()).networks.remove(0).peers;
+    assert_eq!(
+        ["n1", "n200", "n300"].map(|node| peers(node).len()),
+        [128, 129, 399]
+    );
+    assert!(peers("n200").iter().any(|peer| peer.node.as_str() == "n300"));
+
+    let before = Topology::default().advanced(&view, &reports);
+    let joined = view.apply(2, Transaction::new().create(member(401))).unwrap();
+    let told = crate::dispatcher::feed::Concerned::Nodes(["n300".into(), "n401".into()].into());
+    assert_eq!(before.advanced(&joined, &reports).concerned_since(&before), told);
+}

@@ -10,6 +10,7 @@ use super::{assignment_messages, file_contents, volumes};
 use crate::ManagerContext;
 use controlapi::image_names::{self, Access};
 use model::{Hidden, ImageName, Node, NodeId, Task, TaskId, TaskState, VolumeAssignment};
+use rpc::Pace;
 use rpc::proto::{self, FromLeader, from_leader};
 use state::{Kind as _, Table, View};
 use std::collections::BTreeMap;
@@ -118,8 +119,8 @@ pub(super) async fn send(out: &Out, message: from_leader::Message) -> Result<(),
 }
 
 /// Sends the leader's heartbeats, which also say how far the node's clock is ahead of the others.
-pub(super) async fn heartbeats(inner: &ManagerContext, node: &NodeId, out: &Out) -> Status {
-    let mut ticks = tokio::time::interval(rpc::HEARTBEAT);
+pub(super) async fn heartbeats(inner: &ManagerContext, node: &NodeId, pace: Pace, out: &Out) -> Status {
+    let mut ticks = tokio::time::interval(pace.heartbeat());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
@@ -134,7 +135,7 @@ pub(super) async fn heartbeats(inner: &ManagerContext, node: &NodeId, out: &Out)
 /// The state that a node was sent, beside its assignments.
 #[derive(Default)]
 struct SentState {
-    heartbeat_period: Option<Duration>,
+    heartbeats: Option<(Duration, Pace)>,
     /// None until it is confirmed that this manager leads.
     common: Option<Arc<Common>>,
     role: Option<proto::Role>,
@@ -151,11 +152,12 @@ impl SentState {
     fn update(&mut self, moment: &Moment, node: &Node, set_back: Option<u64>) -> Vec<from_leader::Message> {
         let (view, common) = (moment.topology.view(), &moment.common);
         let mut messages = Vec::new();
-        let heartbeat_period = common.heartbeat_period;
-        if self.heartbeat_period.replace(heartbeat_period) != Some(heartbeat_period) {
+        let (heartbeat_period, pace) = (common.heartbeat_period, common.pace);
+        if self.heartbeats.replace((heartbeat_period, pace)) != Some((heartbeat_period, pace)) {
             messages.push(from_leader::Message::Welcome(proto::Welcome {
                 protocol: model::Protocol::CURRENT.0,
                 heartbeat_ms: u32::try_from(heartbeat_period.as_millis()).unwrap_or(u32::MAX),
+                is_slow: pace.is_slow,
             }));
         }
         messages.extend(self.update_volumes(view, node));

@@ -2,6 +2,7 @@
 
 use crate::ManagerContext;
 use crate::copied_card::{CopiedCard, copied_card, has_missed, start_of};
+use crate::reported_state::session_pace;
 use model::{Availability, Node, NodeDescription, NodeId, Protocol, TaskId, TaskState, Timestamp, Unfit};
 use rpc::proto::{self, CardHistory};
 use state::{Transaction, View};
@@ -23,7 +24,8 @@ pub(super) async fn resolve_copied_card(
     node: &NodeId,
     newcomer: &CardHistory,
 ) -> Result<(), Status> {
-    let Some(first) = inner.sessions.other_machine(node, newcomer).await else {
+    let pace = session_pace(&inner.store.view());
+    let Some(first) = inner.sessions.other_machine(node, newcomer, pace).await else {
         return Ok(());
     };
     let copy = Status::failed_precondition(

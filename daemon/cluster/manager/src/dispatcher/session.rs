@@ -66,6 +66,9 @@ pub(super) async fn open(
         set_back,
         known,
         takes_changes: said.takes_changes,
+        pace: rpc::Pace {
+            is_slow: said.is_slow,
+        },
     };
     let served = serve(manager, node, (raft_report, unfit), before, incoming, out);
     let task = tracing::Instrument::instrument(served, span);
@@ -103,6 +106,8 @@ struct Registration {
     known: BTreeMap<TaskId, TaskState>,
     /// It understands changes of networks.
     takes_changes: bool,
+    /// The pace at which it expects heartbeats.
+    pace: rpc::Pace,
 }
 
 async fn serve(
@@ -132,7 +137,7 @@ async fn serve(
         ended = incoming::run(&inner, &node, &handle, heartbeat, &sender, incoming) => ended,
         ended = registration::record_changes(&inner, &node, known, descriptions) => ended,
         ended = outgoing::run(&inner, &feed, (before.known, before.set_back), &out, confirmed.clone()) => ended,
-        ended = outgoing::heartbeats(&inner, &node, &out) => ended,
+        ended = outgoing::heartbeats(&inner, &node, before.pace, &out) => ended,
         ended = network_sync::run(&inner, &feed, &out, (map_session, acknowledged), before.takes_changes, confirmed) => ended,
         () = readdressed(&inner, &node, known) => Status::aborted("this board's address has changed"),
         ended = handle.ended() => ended,

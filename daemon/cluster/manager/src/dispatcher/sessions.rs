@@ -3,6 +3,7 @@
 use crate::copied_card::differ;
 use model::NodeId;
 use parking_lot::Mutex;
+use rpc::Pace;
 use rpc::proto::{CardHistory, FromLeader, from_leader};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -85,7 +86,13 @@ impl Sessions {
     }
 
     /// The other running machine that holds this node's session, if any. After a restart or a move of the card, the old session is silent.
-    pub async fn other_machine(&self, node: &NodeId, newcomer: &CardHistory) -> Option<CardHistory> {
+    pub async fn other_machine(
+        &self,
+        node: &NodeId,
+        newcomer: &CardHistory,
+        pace: Pace,
+    ) -> Option<CardHistory> {
+        let timeout = pace.scale(SILENCE_TIMEOUT);
         let (card_history, mut heard) = {
             let entries = self.entries.lock();
             let entry = entries
@@ -93,12 +100,12 @@ impl Sessions {
                 .filter(|entry| differ(&entry.card_history, newcomer))?;
             (entry.card_history.clone(), entry.heard.clone())
         };
-        if heard.borrow().elapsed() > SILENCE_TIMEOUT {
+        if heard.borrow().elapsed() > timeout {
             return None;
         }
         let since = Instant::now() + MESSAGE_DELAY;
         let alive = heard.wait_for(|heard| *heard > since);
-        let alive = tokio::time::timeout(MESSAGE_DELAY + SILENCE_TIMEOUT, alive).await;
+        let alive = tokio::time::timeout(MESSAGE_DELAY + timeout, alive).await;
         matches!(alive, Ok(Ok(_))).then_some(card_history)
     }
 
@@ -147,15 +154,24 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_a_session_that_goes_on_is_another_machines() {
         let (sessions, node) = (Sessions::default(), NodeId::from("n1"));
-        assert_eq!(sessions.other_machine(&node, &card_history("2")).await, None);
+        assert_eq!(
+            sessions
+                .other_machine(&node, &card_history("2"), Pace::default())
+                .await,
+            None
+        );
         let handle = sessions.register(&node, card_history("1"), mpsc::channel(1).0);
         assert_eq!(
-            sessions.other_machine(&node, &card_history("1")).await,
+            sessions
+                .other_machine(&node, &card_history("1"), Pace::default())
+                .await,
             None,
             "the daemon restarted"
         );
         assert_eq!(
-            sessions.other_machine(&node, &card_history("2")).await,
+            sessions
+                .other_machine(&node, &card_history("2"), Pace::default())
+                .await,
             None,
             "silent since"
         );
@@ -168,7 +184,7 @@ mod tests {
         };
         let newcomer = card_history("2");
         let found = tokio::select! {
-            found = sessions.other_machine(&node, &newcomer) => found,
+            found = sessions.other_machine(&node, &newcomer, Pace::default()) => found,
             () = beats => None,
         };
         assert_eq!(found, Some(card_history("1")));

@@ -8,8 +8,9 @@
 //! | a switch that restarts, or a stall of the leader | the witness has been heard without a gap since before the silence, and most boards answer |
 //! | new addresses for all boards | no address has changed since the silence began |
 //! | a network that its user knows to be unsteady | the heartbeat period is the default |
+//! | a busy leader of a large cluster | at the slow pace, every witness has gaps |
 
-use super::{HEARTBEAT_PERIOD, Inner, ReportedState, heartbeat_period};
+use super::{HEARTBEAT_PERIOD, Inner, ReportedState, heartbeat_period, session_pace};
 use model::{Node, NodeId, NodeState};
 use rand::seq::IteratorRandom as _;
 use rpc::Probed;
@@ -117,9 +118,9 @@ impl ReportedState {
     /// Notes what a node's board answered to a probe at `address`.
     pub fn probed(&self, id: &NodeId, address: SocketAddr, probed: Probed) {
         let mut inner = self.inner.lock();
-        let is_heard = inner.is_heard(id);
+        let (is_heard, silence) = (inner.is_heard(id), inner.silence());
         if let Some(contact) = inner.contacts.nodes.get_mut(id) {
-            contact.is_probed = contact.last.elapsed() >= rpc::SILENCE;
+            contact.is_probed = contact.last.elapsed() >= silence;
             if probed != Probed::Silent {
                 contact.answered_at = Some(address);
             }
@@ -172,9 +173,14 @@ impl ReportedState {
 }
 
 impl Inner {
+    /// The time without a heartbeat after which a node is probed.
+    fn silence(&self) -> Duration {
+        session_pace(&self.pruned).silence()
+    }
+
     /// True if the node has a session, and sends its heartbeats.
     fn is_heard(&self, id: &NodeId) -> bool {
-        self.heard.get(id).is_some_and(|at| at.elapsed() < rpc::SILENCE)
+        self.heard.get(id).is_some_and(|at| at.elapsed() < self.silence())
     }
 
     /// The node and its last sign of life, if a witness's word would make it down.
@@ -210,7 +216,8 @@ impl Inner {
                 continue;
             }
             let contact = self.contacts.nodes.get(id);
-            let is_unknown = contact.is_some_and(|one| !one.is_probed && one.last.elapsed() >= rpc::SILENCE);
+            let is_unknown =
+                contact.is_some_and(|one| !one.is_probed && one.last.elapsed() >= self.silence());
             if is_unknown && self.reports.leader.as_ref() != Some(id) {
                 return false;
             }

@@ -45,6 +45,11 @@ pub fn heartbeat_period(view: &View) -> Duration {
         .map_or(HEARTBEAT_PERIOD, Duration::from_nanos)
 }
 
+/// The pace that the nodes' sessions are to have.
+pub fn session_pace(view: &View) -> rpc::Pace {
+    rpc::Pace::of_cluster(Node::table(view).len())
+}
+
 /// The longest silence of a node that counts as there.
 pub fn grace(view: &View) -> Duration {
     heartbeat_period(view) * MISSED_HEARTBEATS

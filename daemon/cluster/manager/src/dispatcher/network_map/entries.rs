@@ -37,6 +37,13 @@ pub(super) struct Place {
     pub mesh_ipv6: bool,
 }
 
+impl Place {
+    /// The address by which other nodes reach it. Without a key there is no way to it but in the clear.
+    pub fn underlay(&self, is_encrypted: bool) -> Option<Ipv4Addr> {
+        self.underlay.filter(|_| !is_encrypted || self.key.is_some())
+    }
+}
+
 /// A task in a network.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Attached {

@@ -1,6 +1,7 @@
 //! The members of all networks, the mesh's ports and the routes, kept up to date by the differences of the store and the reports. Pure.
 
 use super::entries::{Attached, Hosted, Inputs, Place, PublishedPort, has_host_ports};
+use super::hubs::Hubs;
 use crate::dispatcher::feed::Concerned;
 use imbl::OrdMap;
 use model::https::Certificate;
@@ -17,6 +18,7 @@ use std::sync::Arc;
 pub(in crate::dispatcher) struct Topology {
     inputs: Inputs,
     networks: OrdMap<NetworkId, Members>,
+    hubs: Arc<Hubs>,
     /// Of services that hold any.
     published: OrdMap<ServiceId, Arc<Vec<PublishedPort>>>,
     pub(super) ports: Arc<Ports>,
@@ -62,8 +64,29 @@ impl Topology {
         self.inputs.is_unreachable(node)
     }
 
-    pub(super) fn members(&self, network: &NetworkId) -> Members {
+    fn members(&self, network: &NetworkId) -> Members {
         self.networks.get(network).cloned().unwrap_or_default()
+    }
+
+    /// The members of a network that a node has to know.
+    pub(super) fn members_for(&self, node: &NodeId, network: &NetworkId) -> Members {
+        let mut members = self.members(network);
+        if self.inputs.ingress.as_ref() == Some(network) && !self.hubs.hosts.contains(node) {
+            members.places = self.hubs.places.clone();
+        }
+        members
+    }
+
+    fn mesh(&self) -> Option<&Members> {
+        self.networks.get(self.inputs.ingress.as_ref()?)
+    }
+
+    /// True if the routing mesh has changed only in nodes that are no hubs.
+    fn has_same_hubs(&self, before: &Self) -> bool {
+        let is_same = |(old, new): (&Members, &Members)| {
+            (&old.endpoints, &old.services) == (&new.endpoints, &new.services)
+        };
+        self.hubs == before.hubs && before.mesh().zip(self.mesh()).is_some_and(is_same)
     }
 
     /// The topology at a later moment.
@@ -121,6 +144,12 @@ impl Topology {
             next.board_ports = Arc::new(next.list_board_ports(&new));
         }
         next.inputs = new;
+        if next.mesh() != self.mesh() {
+            let mesh = next.inputs.ingress.as_ref().and_then(|id| view.network(id));
+            let is_encrypted = mesh.is_some_and(|mesh| mesh.is_encrypted());
+            let hubs = next.mesh().map(|mesh| self.hubs.advanced(mesh, is_encrypted));
+            next.hubs = Arc::new(hubs.unwrap_or_default());
+        }
         next
     }
 
@@ -191,7 +220,11 @@ impl Topology {
             if network.is_some_and(|network| network.lan().is_some()) {
                 return Concerned::All;
             }
-            nodes.extend(members.places.keys().cloned());
+            let is_mesh = self.inputs.ingress.as_ref() == Some(id) && old.network(id) == new.network(id);
+            match is_mesh && self.has_same_hubs(before) {
+                true => nodes.extend(self.hubs.hosts.iter().cloned()),
+                false => nodes.extend(members.places.keys().cloned()),
+            }
         }
         nodes.extend(changed(Node::table(old), Node::table(new)).map(|(id, ..)| id.clone()));
         for (_, old, new) in changed(Task::table(old), Task::table(new)) {
