@@ -42,8 +42,8 @@ pub struct LabelOptions {
     pub network_of: Option<String>,
     /// `bramble.strategy`: the rule by which the best of the suitable boards is chosen.
     pub strategy: Strategy,
-    /// `bramble.rebalance`: tasks move to boards that came back or are new.
-    pub rebalance: bool,
+    /// `bramble.rebalance`: tasks move to boards that came back or are new. Absent: only replicas without data do, if a board has several.
+    pub rebalance: Option<bool>,
     /// `bramble.volume_affinity`: `false` lets tasks start without their local volumes, `true` also brings a slot without volumes back to
     /// its board. Absent: the cluster's setting.
     pub volume_affinity: Option<bool>,
@@ -141,10 +141,10 @@ impl LabelOptions {
                 "not supported with the networks host and none, or another container's network",
             );
         }
-        if options.rebalance && spec.mode.replicated.is_none() {
+        if options.rebalance == Some(true) && spec.mode.replicated.is_none() {
             return refuse("rebalance", "only replicas can move");
         }
-        if options.rebalance && options.strategy != Strategy::Spread {
+        if options.rebalance == Some(true) && options.strategy != Strategy::Spread {
             return refuse(
                 "rebalance",
                 "only services with the strategy spread can be rebalanced",
@@ -170,7 +170,7 @@ impl LabelOptions {
 
     fn misuse_of_sharing(&self, spec: &ServiceSpec) -> Option<(&'static str, String)> {
         let host = self.network_of.as_ref()?;
-        let problem = if spec.is_global() || self.rebalance {
+        let problem = if spec.is_global() || self.rebalance == Some(true) {
             format!("the tasks run on the board of {host}, so the service can't be global or rebalanced")
         } else if !spec.networks().is_empty() || !spec.ports().is_empty() || !self.routes.is_empty() {
             format!("the service can't have networks, ports or routes of its own: give them to {host}")
@@ -204,7 +204,7 @@ impl LabelOptions {
             "depends_on" => self.depends_on = needs(value)?,
             "network_of" => self.network_of = Some(value.to_owned()).filter(|name| !name.is_empty()),
             "strategy" => self.strategy = strategy(value)?,
-            "rebalance" => self.rebalance = truth()?,
+            "rebalance" => self.rebalance = Some(truth()?),
             "volume_affinity" => self.volume_affinity = Some(truth()?),
             "start_limit" => self.start_limit = Some(limit(value)?),
             "schedule" => self.schedule = Some(value.to_owned()),

@@ -16,7 +16,7 @@
 //! orchestrator   as many tasks as the service wants, none without a service:
 //!   restart        tasks that ended, or whose board can't keep them, give their place to another
 //!   update         from the old spec to the new one, slot by slot, and back
-//!   rebalance      tasks of services that ask for it go to better boards
+//!   rebalance      replicas without data, and tasks of services that ask for it, go to better boards
 //! volumes        boards for the copies of replicated volumes; the one that writes, where their tasks are
 //! scheduler      a board for each task whose service waits for no other
 //! task reaper    history beyond its limit goes

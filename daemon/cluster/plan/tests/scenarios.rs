@@ -231,6 +231,7 @@ fn act_on_data(simulated: &mut SimulatedCluster, words: &[&str]) {
             simulated.board_is(board.parse().unwrap(), NodeState::Down);
             simulated.reports.nodes.get_mut(&node(board)).unwrap().provisional = word == "silent";
         }
+        ["anonymous", board] => drop(simulated.disks.anonymous.insert(node(board), simulated.now)),
         ["full", board] => drop(simulated.disks.full.insert(node(board))),
         ["roomy", board] => drop(simulated.disks.full.remove(&node(board))),
         ["stall", phase] => simulated.disks.stalled = serde_json::from_value(phase.into()).unwrap(),

@@ -17,7 +17,7 @@ pub enum Subject {
     Volumes,
     /// The objects of apps.
     Apps,
-    /// The services that ask for rebalancing.
+    /// The services that ask for rebalancing, or have several tasks on one node.
     Rebalancing,
     /// The roles of nodes. Due in every plan.
     Quorum,

@@ -5,7 +5,7 @@ use crate::platforms::is_rejection;
 use crate::slots::Slot;
 use model::{NodeId, ServiceId, Task, TaskId, TaskSpec};
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 type Tasks = BTreeMap<TaskId, Arc<Task>>;
@@ -22,6 +22,8 @@ pub(super) struct TaskIndex {
     pub moved: Groups<ServiceId>,
     /// Tasks whose nodes can't run their image, by service.
     pub rejected: Groups<ServiceId>,
+    /// The services with several wanted tasks on one node.
+    pub crowded: BTreeSet<ServiceId>,
     /// Tasks with mounts.
     pub mounting: Tasks,
     /// The number of tasks that were handed to rules.
@@ -36,6 +38,10 @@ pub(super) struct ServiceTasks {
     pub taken: u64,
     /// The networks that tasks were made for which have not ended.
     pub networks: Counts<String>,
+    /// The nodes of wanted tasks.
+    pub nodes: Counts<NodeId>,
+    /// The number of those tasks.
+    placed: usize,
 }
 
 impl TaskIndex {
@@ -82,6 +88,10 @@ impl TaskIndex {
         {
             let tasks = self.services.entry(task.service_id.clone()).or_default();
             tasks.count(task, is_added);
+            match tasks.placed > tasks.nodes.0.len() {
+                true => self.crowded.insert(task.service_id.clone()),
+                false => self.crowded.remove(&task.service_id),
+            };
             if tasks.slots.is_empty() {
                 self.services.remove(&task.service_id);
             }
@@ -110,6 +120,14 @@ impl ServiceTasks {
         self.taken += is_taken(slot);
         if slot.0.is_empty() {
             self.slots.remove(&slot_key);
+        }
+        if let Some(node) = task.node_id.clone().filter(|_| task.is_wanted()) {
+            self.nodes.count(node, is_added);
+            self.placed = if is_added {
+                self.placed + 1
+            } else {
+                self.placed - 1
+            };
         }
         if !task.status.state.is_final() {
             for network in task
@@ -209,5 +227,10 @@ impl<K: Ord> Counts<K> {
 
     pub fn keys(&self) -> impl Iterator<Item = &K> {
         self.0.keys()
+    }
+
+    /// Each key with its count.
+    pub fn iter(&self) -> impl Iterator<Item = (&K, usize)> {
+        self.0.iter().map(|(key, count)| (key, *count))
     }
 }

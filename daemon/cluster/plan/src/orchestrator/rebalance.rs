@@ -1,11 +1,13 @@
-//! Tasks move to better boards (`bramble.rebalance=true`): when a board comes back or is new, a service that asks for it
-//! spreads over it again.
+//! Tasks move to better boards: when a board comes back or is new, replicas spread over it again. Those of a [`stateless`] service do so by
+//! themselves; `bramble.rebalance` asks for it, or forbids it.
 //!
 //! One task of a service moves at a time, [`MOVE_INTERVAL`] apart, to a board that has been there for [`SETTLE_TIME`], and only if
 //! the scheduler would place it elsewhere today by more than the task's own weight. Its successor is made in the same
 //! slot and waits on the new board until its image is there. Then, with start-first, it runs before the old task
 //! stops; with stop-first the old one stops just then, so that the slot is empty for no longer than a stop and a start
 //! take. A successor that does not come so far is given up, and the old task stays.
+
+mod stateless;
 
 use crate::draft::time::{after, wait};
 use crate::draft::{Draft, HostState, Subject, takes_tasks};
@@ -26,6 +28,8 @@ use std::sync::Arc;
 const MOVE_INTERVAL: SignedDuration = SignedDuration::from_secs(30);
 /// The time for which a board must have been there to be moved to: one that comes and goes is left alone.
 const SETTLE_TIME: SignedDuration = SignedDuration::from_secs(30);
+/// Both of these, while all replicas are on one board: the next fault would take the whole service.
+const URGENT: SignedDuration = SignedDuration::from_secs(10);
 /// After a move that came to nothing.
 const RETRY_DELAY: SignedDuration = SignedDuration::from_mins(10);
 
@@ -45,7 +49,8 @@ fn rebalance(draft: &mut Draft<'_>, service: &Service) {
         return go_on(draft, service);
     }
     let label_options = draft.label_options(&service.id);
-    if !label_options.rebalance {
+    let is_wanted = || stateless::is_stateless(service, &label_options) && is_uneven(draft, service);
+    if !label_options.rebalance.unwrap_or_else(is_wanted) {
         return;
     }
     dependencies::watch(draft, service);
@@ -56,10 +61,23 @@ fn rebalance(draft: &mut Draft<'_>, service: &Service) {
     {
         draft.retry(Subject::Service(service.id.clone()));
     }
-    if !is_bound(draft, service) && may_begin(draft, service, &label_options) {
-        let open = open_boards(draft, service);
+    let (interval, settle_time) = match draft.crowding(&service.id).len() {
+        1 => (URGENT, URGENT),
+        _ => (MOVE_INTERVAL, SETTLE_TIME),
+    };
+    if !is_bound(draft, service) && may_begin(draft, service, &label_options, interval) {
+        let open = open_boards(draft, service, settle_time);
         begin(draft, service, &label_options, &open);
     }
+}
+
+/// True if a board has at least two tasks of the service more than another one that takes tasks.
+fn is_uneven(draft: &Draft<'_>, service: &Service) -> bool {
+    let copies = draft.crowding(&service.id);
+    copies.values().max().is_some_and(|most| {
+        let mut nodes = draft.nodes().filter(|node| takes_tasks(node));
+        nodes.any(|node| copies.get(&node.id).unwrap_or(&0) + 2 <= *most)
+    })
 }
 
 /// The order in which a task stops and its replacement starts.
@@ -118,7 +136,12 @@ fn go_on(draft: &mut Draft<'_>, service: &Service) {
 }
 
 /// True if the service is as it should be and has been so for a while.
-fn may_begin(draft: &mut Draft<'_>, service: &Service, label_options: &LabelOptions) -> bool {
+fn may_begin(
+    draft: &mut Draft<'_>,
+    service: &Service,
+    label_options: &LabelOptions,
+    interval: SignedDuration,
+) -> bool {
     let state = service.update_status.as_ref().map(|status| status.state);
     if matches!(state, Some(UpdateState::Updating | UpdateState::RollbackStarted)) {
         return false;
@@ -127,7 +150,7 @@ fn may_begin(draft: &mut Draft<'_>, service: &Service, label_options: &LabelOpti
     let mut running = 0;
     let mut quiet_from = None;
     for task in draft.tasks_of(&service.id) {
-        let mut pause = MOVE_INTERVAL;
+        let mut pause = interval;
         if task.is_wanted() {
             running += 1;
             let is_settled =
@@ -156,7 +179,7 @@ fn may_begin(draft: &mut Draft<'_>, service: &Service, label_options: &LabelOpti
 }
 
 /// Boards that have been there for long enough and that nothing else moves to just now.
-fn open_boards(draft: &mut Draft<'_>, service: &Service) -> BTreeSet<NodeId> {
+fn open_boards(draft: &mut Draft<'_>, service: &Service, settle_time: SignedDuration) -> BTreeSet<NodeId> {
     let (mut open, mut steady_from) = (BTreeSet::new(), Vec::new());
     for node in draft.nodes().filter(|node| takes_tasks(node)) {
         let since = draft
@@ -164,7 +187,7 @@ fn open_boards(draft: &mut Draft<'_>, service: &Service) -> BTreeSet<NodeId> {
             .nodes
             .get(&node.id)
             .map_or(draft.now, |report| report.since);
-        let steady = after(since, SETTLE_TIME);
+        let steady = after(since, settle_time);
         if steady <= draft.now {
             open.insert(node.id.clone());
         } else {
@@ -186,7 +209,19 @@ fn open_boards(draft: &mut Draft<'_>, service: &Service) -> BTreeSet<NodeId> {
 fn begin(draft: &mut Draft<'_>, service: &Service, label_options: &LabelOptions, open: &BTreeSet<NodeId>) {
     let mut rebalancer = Rebalancer::collect(draft);
     let all = draft.slots(&service.id);
-    let found = candidates(&all).into_iter().find(|(_, task)| {
+    let mut candidates = candidates(&all);
+    if label_options.rebalance.is_none() {
+        // Only from the fullest board, so that a service of many boards does not rank all nodes for each of them.
+        candidates.truncate(1);
+        if candidates
+            .iter()
+            .any(|(_, task)| stateless::may_have_files(draft, task))
+        {
+            // The board's next inventory may say otherwise.
+            return draft.retry(Subject::Service(service.id.clone()));
+        }
+    }
+    let found = candidates.into_iter().find(|(_, task)| {
         let task = constraint_enforcer::with_current_placement(draft, task);
         rebalancer
             .better_node(draft, &task, label_options, open)

@@ -21,6 +21,8 @@ pub struct Disks {
     pub held: BTreeMap<Place, (OperationId, bool)>,
     /// Boards without room for another volume.
     pub full: BTreeSet<NodeId>,
+    /// The boards that have an anonymous volume with files, and since when.
+    pub anonymous: BTreeMap<NodeId, model::Timestamp>,
     /// The room that the other boards report.
     pub room: u64,
     /// The phase whose step does not end.
@@ -264,6 +266,10 @@ fn report(simulated: &mut SimulatedCluster) {
             volumes: volumes.collect(),
             data_disks: BTreeSet::new(),
         };
+        if let Some(at) = simulated.disks.anonymous.get(&node.id) {
+            let entry = inventory.volumes.entry("0123abcd".to_owned()).or_default();
+            (entry.is_anonymous, entry.created_at) = (true, Some(*at));
+        }
         if let Some(&is_plugged) = simulated.disks.data_disk.get(&node.id) {
             let entry = inventory.volumes.entry("db".to_owned()).or_default();
             entry.data_disk = Some(DATA_DISK.to_owned());

@@ -277,7 +277,10 @@ pub fn unrest(simulated: &SimulatedCluster, service: &Service) -> Option<String>
         return Some("a task is of another spec".to_owned());
     }
     let options = LabelOptions::checked(&service.spec.labels);
-    if options.rebalance && options.volume_affinity != Some(true) && placement.constraints.is_none() {
+    if options.rebalance == Some(true)
+        && options.volume_affinity != Some(true)
+        && placement.constraints.is_none()
+    {
         let copies = |node: &NodeId| {
             running
                 .iter()

@@ -217,8 +217,12 @@ impl PlanCache {
                 .map(|task| Subject::of(task))
                 .collect(),
             Subject::Rebalancing => {
-                let services = self.label_options.iter().filter(|(_, options)| options.rebalance);
-                services.map(|(id, _)| Subject::Service(id.clone())).collect()
+                let asking = self
+                    .label_options
+                    .iter()
+                    .filter(|(_, options)| options.rebalance == Some(true));
+                let services = asking.map(|(id, _)| id).chain(&self.tasks.crowded);
+                services.cloned().map(Subject::Service).collect()
             }
             Subject::Slots(id) => {
                 let mut parts = vec![Subject::Service(id.clone())];

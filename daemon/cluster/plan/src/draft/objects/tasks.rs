@@ -5,6 +5,7 @@ use crate::draft::{Holders, SlotKey};
 use crate::scheduler::NodeInfo;
 use crate::slots::{Slot, Slots};
 use model::{Network, NetworkId, NodeId, ServiceId, Task, TaskId};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Draft<'_> {
@@ -45,6 +46,15 @@ impl Draft<'_> {
     /// The same of one service, by id.
     pub fn moved_tasks_of(&self, service: &ServiceId) -> impl Iterator<Item = &Arc<Task>> {
         self.cache.tasks.counted(self.cache.tasks.moved.get(service))
+    }
+
+    /// The nodes of a service's wanted tasks, with their numbers of them; none unless a node has several.
+    pub fn crowding(&self, service: &ServiceId) -> BTreeMap<&NodeId, usize> {
+        let tasks = &self.cache.tasks;
+        let crowded = tasks
+            .of_service(service)
+            .filter(|_| tasks.crowded.contains(service));
+        crowded.into_iter().flat_map(|tasks| tasks.nodes.iter()).collect()
     }
 
     /// True if a node has rejected a task of the service for its platform.
