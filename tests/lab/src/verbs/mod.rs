@@ -16,6 +16,7 @@ mod heal;
 mod image;
 mod images;
 mod install;
+mod instructions;
 mod janitor;
 mod kill;
 mod power_off;
@@ -61,6 +62,7 @@ pub enum Verb {
     Demo(demo::Demo),
     Test(test::Test),
     Cross(cross::Cross),
+    Instructions(instructions::Instructions),
     Upgrade(upgrade::Upgrade),
     Install(install::Install),
     Chaos(chaos::Chaos),
@@ -95,6 +97,7 @@ impl Verb {
             Verb::Demo(verb) => verb.run()?,
             Verb::Test(verb) => verb.run()?,
             Verb::Cross(verb) => return verb.run(),
+            Verb::Instructions(verb) => verb.run()?,
             Verb::Upgrade(verb) => verb.run()?,
             Verb::Install(verb) => verb.run()?,
             Verb::Chaos(verb) => verb.run()?,

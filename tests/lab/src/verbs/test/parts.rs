@@ -109,7 +109,7 @@ const IMAGE_BUILD: Part = Part {
     needs: &[&SETUP],
     paths: &[SYSTEM, LIBRARIES, &["cross"]],
     work: Work::Commands(&[
-        "image/build --install-tools && cross/build && image/build --base debian --version lab --compress none && image/test",
+        "image/build --install-tools && cross/build && cargo lab instructions && image/build --base debian --version lab --compress none && image/test",
     ]),
 };
 
