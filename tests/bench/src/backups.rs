@@ -36,10 +36,10 @@ pub fn all(lab: &Lab, rounds: usize, mut tell: impl FnMut(usize, &str, String)) 
             fs::create_dir_all(&folder)?;
             fs::write(folder.join(format!("photo-{number}")), number.to_string())?;
         }
-        let (mut pauses, mut memory) = (Vec::new(), back_up(board, &name)?);
+        let (mut pauses, mut memory) = (Vec::new(), with_jobs(board, &["backup", &name])?);
         for _ in 0..rounds {
             fs::File::create(data.join("times"))?;
-            memory = memory.max(back_up(board, &name)?);
+            memory = memory.max(with_jobs(board, &["backup", &name])?);
             pauses.push(format!(
                 "{:.2}",
                 longest_gap(&fs::read_to_string(data.join("times"))?)
@@ -52,10 +52,10 @@ pub fn all(lab: &Lab, rounds: usize, mut tell: impl FnMut(usize, &str, String)) 
     Ok(())
 }
 
-/// Saves a volume, and returns the most megabytes that a job was seen to have had.
-fn back_up(board: &Board, volume: &str) -> Result<f64> {
+/// Runs a `bramble` command, and returns the most megabytes that one of its jobs was seen to have had.
+pub fn with_jobs(board: &Board, command: &[&str]) -> Result<f64> {
     std::thread::scope(|scope| {
-        let (backup, mut peak) = (scope.spawn(|| bramble(board, &["backup", volume]).ok()), 0.0);
+        let (backup, mut peak) = (scope.spawn(|| bramble(board, command).ok()), 0.0);
         while !backup.is_finished() {
             // The daemon starts its jobs as /proc/self/exe.
             let jobs = board
@@ -70,7 +70,7 @@ fn back_up(board: &Board, volume: &str) -> Result<f64> {
         backup
             .join()
             .ok()
-            .context("the backup's thread panicked")?
+            .context("the command's thread panicked")?
             .map(|_| peak)
     })
 }

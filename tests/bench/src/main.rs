@@ -4,7 +4,7 @@
 //! boards: daemon, containerd, shims and containers.
 
 use anyhow::Result;
-use clap::Parser;
+use clap::{ArgGroup, Parser};
 use lab::Lab;
 use std::time::Duration;
 
@@ -13,12 +13,14 @@ use table::Table;
 
 mod backups;
 mod bare;
+mod downloads;
 mod failover;
 mod lists;
 mod many;
 mod measure;
 mod network;
 mod nodes;
+mod photos;
 mod plan;
 mod pull;
 mod routes;
@@ -39,6 +41,8 @@ Examples:
   cargo lab bench -- --idle 600                     ten idle minutes
   cargo lab bench -- --failover                     only the loss of a board
   cargo lab bench -- --backups                      how long a backup pauses a writer, with and without 100,000 files
+  cargo lab bench -- --photos                       backups, a restore and a move of 1 GB, beside restic
+  cargo lab bench -- --downloads                    images of 900 MB from the LAN, beside ctr
   cargo lab bench -- --network                      what virtual addresses and the mesh cost
   cargo lab bench -- --networks 50x20               50 networks with 20 services each
   cargo lab bench -- --lists 1000x5000x100          1,000 containers, 5,000 tasks and 100 large configs
@@ -48,6 +52,7 @@ Examples:
   cargo lab bench -- --routes                       the proxy of routes beside Caddy and Traefik
   cargo lab bench -- --rules                        what a changed endpoint costs the packet filters
   tests/vm/run volumes                              writes to local, replicated and NFS volumes, on machines")]
+#[command(group = ArgGroup::new("other").conflicts_with_all(["only", "replicas", "idle"]))]
 struct Arguments {
     /// Replicas to start
     #[arg(long, default_value_t = 30)]
@@ -62,38 +67,44 @@ struct Arguments {
     #[arg(long)]
     only: Option<System>,
     /// Measure the network instead: Bramble's only, as Docker Swarm's needs IPVS in the kernel
-    #[arg(long, conflicts_with_all = ["only", "replicas", "idle"])]
+    #[arg(long, group = "other")]
     network: bool,
     /// Measure so many networks with so many services each instead, `50x20`
-    #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "rounds", "network"])]
+    #[arg(long, group = "other", conflicts_with = "rounds")]
     networks: Option<many::Size>,
     /// Measure docker commands with so many containers, tasks and configs instead, `1000x5000x100`
-    #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "rounds", "network", "networks"])]
+    #[arg(long, group = "other", conflicts_with = "rounds")]
     lists: Option<lists::Size>,
     /// Measure managers with so many simulated nodes instead, and 30 tasks for each
     #[arg(long, exclusive = true, value_parser = clap::value_parser!(u16).range(1..60_000))]
     nodes: Option<u16>,
     /// Measure how long five boards take to run an image of so many megabytes instead
-    #[arg(long, conflicts_with_all = ["replicas", "idle", "rounds", "network", "networks", "lists"])]
+    #[arg(long, conflicts_with_all = ["replicas", "idle", "rounds", "other"])]
     pull: Option<usize>,
     /// Measure the leader's decisions for so many nodes and tasks instead, `1000x30000`, without a lab
     #[arg(long, exclusive = true)]
     plan: Option<plan::Size>,
     /// Measure changes of packet filters instead, without a lab
-    #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "rounds", "network", "networks", "lists"])]
+    #[arg(long, group = "other", conflicts_with = "rounds")]
     rules: bool,
     /// Measure writes to volumes instead, on boards that are machines (tests/vm/README.md)
-    #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "rounds", "network", "networks", "lists", "pull", "rules"])]
+    #[arg(long, group = "other", conflicts_with = "rounds")]
     volumes: bool,
     /// Measure only how long a lost board's tasks take to run elsewhere
-    #[arg(long, conflicts_with_all = ["replicas", "idle", "network", "networks", "lists", "pull", "rules", "volumes"])]
+    #[arg(long, conflicts_with_all = ["replicas", "idle", "pull", "other"])]
     failover: bool,
     /// Measure the proxy of routes beside Caddy and Traefik instead
-    #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "network", "networks", "lists", "pull", "rules", "volumes", "failover"])]
+    #[arg(long, group = "other")]
     routes: bool,
     /// Measure the pause of backups instead
-    #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "network", "networks", "lists", "pull", "rules", "volumes", "failover", "routes"])]
+    #[arg(long, group = "other")]
     backups: bool,
+    /// Measure backups, a restore and a move beside restic instead
+    #[arg(long, group = "other")]
+    photos: bool,
+    /// Measure pulls of large images beside ctr instead
+    #[arg(long, group = "other")]
+    downloads: bool,
 }
 
 fn main() -> Result<()> {
@@ -110,6 +121,14 @@ fn main() -> Result<()> {
     } else if arguments.backups {
         on_boards(1, &backups::COLUMNS, |lab, tell| {
             backups::all(lab, arguments.rounds, tell)
+        })
+    } else if arguments.photos {
+        on_boards(2, &photos::COLUMNS, |lab, tell| {
+            photos::all(lab, arguments.rounds, tell)
+        })
+    } else if arguments.downloads {
+        on_boards(1, &downloads::COLUMNS, |lab, tell| {
+            downloads::all(lab, arguments.rounds, tell)
         })
     } else if arguments.rules {
         tabulate(&["netlink", "nft", "times"], |tell| rules::all(tell))

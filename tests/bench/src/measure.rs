@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result};
 use lab::{Board, Lab, Stopwatch};
+use rand::{Rng as _, rngs::SmallRng};
 use serde_json::{Value, json};
 use std::{fs, time::Duration};
 
@@ -55,6 +56,13 @@ pub fn creation(replicas: usize, network: &str) -> String {
 /// A cell of that row.
 pub fn cost(seconds: f64, cpu: f64) -> String {
     format!("{seconds:.2} s, {cpu:.2} CPU-s")
+}
+
+/// So many bytes that can't be compressed.
+pub fn noise(length: usize) -> Vec<u8> {
+    let mut bytes = vec![0; length];
+    rand::make_rng::<SmallRng>().fill_bytes(&mut bytes);
+    bytes
 }
 
 /// The private memory of the leader's board while it runs all tasks of a service.

@@ -45,12 +45,15 @@ pub struct Image {
 
 /// A layer on disk.
 #[derive(Debug, Clone)]
-struct Layer {
+pub struct Layer {
     /// Of the compressed file, which is what registries know.
-    digest: String,
+    pub digest: String,
     /// Of the plain archive, which is what configurations name.
-    diff_id: String,
-    size: u64,
+    pub diff_id: String,
+    /// Of the compressed file, in bytes.
+    pub size: u64,
+    /// `gzip` or `zstd`.
+    pub compression: &'static str,
 }
 
 /// Makes all images, unless they were made of the same things before. Callers take turns.
@@ -89,7 +92,7 @@ pub(crate) fn registry() -> PathBuf {
 }
 
 /// The file of a blob.
-pub(crate) fn blob(digest: &str) -> PathBuf {
+pub fn blob(digest: &str) -> PathBuf {
     labs().join("images/blobs").join(digest.replace(':', "-"))
 }
 
@@ -175,15 +178,26 @@ pub(crate) fn program(name: &str, source: &str) -> Result<Image> {
 
 /// Makes an image that no registry has yet, of so many megabytes that can't be packed, in four layers.
 pub(crate) fn large(repository: &str, megabytes: usize) -> Result<Image> {
+    above_busybox(repository, |dir| {
+        let noise = |number| {
+            layer(dir, |root| {
+                tree::noise(&root.join(format!("noise-{number}")), megabytes as u64 * 250_000)
+            })
+        };
+        (0..4).map(noise).collect()
+    })
+}
+
+/// Makes an image that no registry has yet, of busybox and the layers that `make` makes in a folder.
+pub(crate) fn above_busybox(
+    repository: &str,
+    make: impl FnOnce(&Path) -> Result<Vec<Layer>>,
+) -> Result<Image> {
     let dir = labs().join("images");
     let lock = fs::File::create(dir.join("lock"))?;
     lock.lock()?;
     let mut layers = vec![layer(&dir, |root| tree::base(root, &tree::busybox()?))?];
-    for number in 0..4 {
-        let fill =
-            |root: &Path| tree::noise(&root.join(format!("noise-{number}")), megabytes as u64 * 250_000);
-        layers.push(layer(&dir, fill)?);
-    }
+    layers.extend(make(&dir)?);
     described(
         repository,
         "1",
@@ -234,7 +248,7 @@ fn described(
     })
     .to_string();
     let config_digest = keep(&config)?;
-    let of_layer = |one: &Layer| json!({ "mediaType": "application/vnd.oci.image.layer.v1.tar+gzip", "digest": one.digest, "size": one.size });
+    let of_layer = |one: &Layer| json!({ "mediaType": format!("application/vnd.oci.image.layer.v1.tar+{}", one.compression), "digest": one.digest, "size": one.size });
     let manifest = json!({
         "schemaVersion": 2,
         "mediaType": "application/vnd.oci.image.manifest.v1+json",
@@ -312,6 +326,7 @@ fn layer_of(owner: u32, dir: &Path, fill: impl FnOnce(&Path) -> Result<()>) -> R
         digest,
         diff_id,
         size,
+        compression: "gzip",
     })
 }
 

@@ -249,6 +249,14 @@ impl Lab {
         registry::add(&self.name, &images::large(repository, megabytes)?)
     }
 
+    /// Puts an image of busybox and these layers into the lab's registry, with the tag `1`. Their [blobs](images::blob) are removed.
+    ///
+    /// # Errors
+    /// When the registry does not take it.
+    pub fn add_image_of(&self, repository: &str, layers: Vec<images::Layer>) -> Result<()> {
+        registry::add(&self.name, &images::above_busybox(repository, |_| Ok(layers))?)
+    }
+
     /// Puts an image for these architectures into the lab's registry, as `NAME:1`. Each has its architecture in the file `/architecture`.
     ///
     /// # Errors

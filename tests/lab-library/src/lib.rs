@@ -74,6 +74,7 @@ pub use lab::{Lab, Options};
 pub use load::{Load, Style, Tally, fetch, in_turn, inside};
 pub use logs::{kept_logs, tail};
 pub use net::MOST_BOARDS;
+pub use net::REGISTRY;
 pub use paths::{Name, repository};
 pub use postgres::Postgres;
 pub use ready::Readiness;

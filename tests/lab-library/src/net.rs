@@ -22,7 +22,7 @@ use crate::{
 /// The switch's own address, where the registry listens. All labs use the same, as none sees another.
 pub(crate) const SWITCH: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 1);
 /// The registry's address.
-pub(crate) const REGISTRY: &str = "10.9.0.1:5000";
+pub const REGISTRY: &str = "10.9.0.1:5000";
 /// The subnet of the registry, and of all boards unless the lab is routed.
 pub(crate) const SUBNET: &str = "10.9.0.0/24";
 /// As many boards as the subnet has room for.

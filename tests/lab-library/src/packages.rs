@@ -203,7 +203,7 @@ pub fn with_node(program: &Path) -> Result<Command> {
 }
 
 /// The folder of an environment with a package of conda-forge: `NAME` or `NAME=VERSION`.
-pub(crate) fn conda(package: &str) -> Result<PathBuf> {
+pub fn conda(package: &str) -> Result<PathBuf> {
     let name = package.replace('=', "-");
     once(&format!("conda-{name}"), package, |folder| {
         // micromamba refuses an existing folder that is not an environment.
