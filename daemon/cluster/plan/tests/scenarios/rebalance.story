@@ -1,4 +1,4 @@
-# A board comes back, and a service that asks for it spreads over it again: one task, then it is even.
+# A board comes back. A service that asks for it spreads over it again, one task at a time, until it is even.
 boards 3
 create web replicas=6 image=ok label:bramble.rebalance=true
 create other replicas=3 image=ok
@@ -31,8 +31,11 @@ why
   60 s: web.6 ID is assigned to board-1
 pass 2m
 why
+  150 s: other.3 moves away from board-1: ID takes its place
   150 s: web.6 moves away from board-1: ID takes its place
+  150 s: other.3 ID is assigned to board-3
   150 s: web.6 ID is assigned to board-3
+  154 s: other.3 may start
   154 s: web.6 may start
   180 s: web.3 moves away from board-2: ID takes its place
   180 s: web.3 ID is assigned to board-3
@@ -52,4 +55,5 @@ show other
   other.1 ok on n1: running, is running
   other.2 ok on n2: running, is running
   other.3 ok on n3: shutdown, is shutdown
-  other.3 ok on n1: running, is running
+  other.3 ok on n1: shutdown, is shutdown
+  other.3 ok on n3: running, is running

@@ -11,10 +11,33 @@ up 2
 up 3
 pass 15s
 show web
+  web.1 ok on n1: running, is running
+  web.2 ok on n2: shutdown, is shutdown
+  web.2 ok on n1: shutdown, is shutdown
+  web.2 ok on n2: running, is running
+  web.3 ok on n3: shutdown, is shutdown
+  web.3 ok on n1: running, is running
 pass 5m
 show web
+  web.1 ok on n1: running, is running
+  web.2 ok on n2: shutdown, is shutdown
+  web.2 ok on n1: shutdown, is shutdown
+  web.2 ok on n2: running, is running
+  web.3 ok on n3: shutdown, is shutdown
+  web.3 ok on n1: shutdown, is shutdown
+  web.3 ok on n3: running, is running
 show stays
+  stays.1 ok on n1: running, is running
+  stays.2 ok on n2: shutdown, is shutdown
+  stays.2 ok on n1: running, is running
+  stays.3 ok on n3: shutdown, is shutdown
+  stays.3 ok on n1: running, is running
 show db
+  db.1 ok on n1: running, is running
+  db.2 ok on n2: shutdown, is shutdown
+  db.2 ok on n1: running, is running
+  db.3 ok on n3: shutdown, is shutdown
+  db.3 ok on n1: running, is running
 # A replica that may have written to its image's volume stays.
 create cache replicas=3 image=ok
 pass 1m
@@ -26,3 +49,7 @@ pass 1m
 up 2
 pass 5m
 show cache
+  cache.1 ok on n2: shutdown, is shutdown
+  cache.1 ok on n3: running, is running
+  cache.2 ok on n3: running, is running
+  cache.3 ok on n1: running, is running

@@ -61,7 +61,10 @@ why
   40 s: each: update completed
   50 s: each: update in progress
   50 s: each.board-1 is updated by ID
+  50 s: web.5 moves away from board-2: ID takes its place
   50 s: each.board-1 ID is assigned to board-1
+  50 s: web.5 ID is assigned to board-1
   53 s: each.board-1 stops: its replacement is waiting to start
   54 s: each.board-1 may start
+  54 s: web.5 may start
   60 s: each: update completed
