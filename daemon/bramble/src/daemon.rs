@@ -54,8 +54,7 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
     let sensors = Sensors::open(files, data, config.labels.clone(), conditions.clone()).await;
     let page = WebPage::open(&config).await?;
     let page_port = page.shown.subscribe();
-    let (network, engine, runtime, replicated) =
-        engine::open(&config, sensors.labels(), &page, &conditions).await?;
+    let opened = engine::open(&config, sensors.labels(), &page, &conditions).await?;
     let watcher = Watcher::new(own);
     let addresses = watcher.addresses();
     let reached = addresses.reached.clone();
@@ -64,7 +63,7 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
     let (survey, sources) = Survey::new(own, &discovery, shutdown.clone());
     let sockets = Sockets::bind(&config, page)?;
     let inputs = Inputs {
-        engine: engine.clone(),
+        engine: opened.engine.clone(),
         survey,
         hardware: sensors.hardware(),
         conditions,
@@ -73,14 +72,15 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
     let life = Life::open(own.clone(), addresses, board, inputs)?;
     let node = life.node().clone();
 
-    let backend = Backend::open(&config, node, runtime, engine, history).await;
+    let backend = Backend::open(&config, node, opened.runtime, opened.engine, history).await;
     let ended = CancellationToken::new();
     sockets.serve(backend.clone(), &mut tasks, &shutdown, ended.clone());
     let parts = loops::Parts {
         sensors,
         addresses: watcher,
-        network,
-        replicated,
+        network: opened.network,
+        routing: opened.routing,
+        replicated: opened.replicated,
         discovery,
         sources: sources.map(FutureExt::boxed),
         page_port,

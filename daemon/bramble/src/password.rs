@@ -1,4 +1,4 @@
-//! `bramble password`: the web page's passwords. The cluster stores a hash of each password that a user has set. Until then, the
+//! `bramble password`: the passwords of the web page, and of routes with a sign-in. The cluster stores a hash of each password that a user has set. Until then, the
 //! administrators' password is derived from the join key, which boards keep in their state folder.
 
 use anyhow::{bail, ensure};
@@ -6,11 +6,13 @@ use clap::Args;
 use cli::PagePassword;
 use client::ApiClient;
 use model::api;
+use model::password;
+use model::settings::{ROUTES_PASSWORD, Setting};
 use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, settings};
 use node::statedir::join_key::KeptJoinKey;
 use serde::Deserialize;
 use std::path::PathBuf;
-use web::{Credentials, password};
+use web::Credentials;
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -19,6 +21,7 @@ Examples:
   echo 'my own password' | bramble password --stdin
   bramble password --role view --new            generate a password for read-only access
   bramble password --role view --off            remove that password
+  bramble password --routes --new               generate the password for routes with a sign-in
 
 The page is at http://CLUSTER.local:2378, and on that port of every board. Sign in only there: port 80 may
 belong to a service. The admin password gives full access. The view role is read-only, and the deploy role
@@ -30,13 +33,16 @@ pub struct Arguments {
     /// Role of the password: view, deploy or admin.
     #[arg(long, value_parser = role, default_value = "admin")]
     role: AccessRole,
+    /// Change the password for routes with the label bramble.sign_in instead.
+    #[arg(long, conflicts_with = "role")]
+    routes: bool,
     /// Generate a new password and print it.
     #[arg(long, conflicts_with = "stdin")]
     new: bool,
     /// Read the new password from the first line of standard input.
     #[arg(long)]
     stdin: bool,
-    /// Remove the password of the view or deploy role.
+    /// Remove the password of the view or deploy role, or of routes.
     #[arg(long, conflicts_with_all = ["new", "stdin"])]
     off: bool,
 }
@@ -52,28 +58,52 @@ fn role(text: &str) -> Result<AccessRole, String> {
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let runtime = client::runtime()?;
     let api_client = ApiClient::new(client::socket());
+    if arguments.routes {
+        return runtime.block_on(of_routes(&api_client, arguments));
+    }
     let role = arguments.role;
     if arguments.off {
         ensure!(
             role != AccessRole::Admin,
             "the admin password cannot be removed: use --new to change it"
         );
-        runtime.block_on(store(&api_client, role, None))?;
+        runtime.block_on(store(&api_client, &settings::password(role), None))?;
         println!("Removed the password of the role {role}.");
         return Ok(());
     }
     if arguments.stdin {
-        let question = format!("New password, {} characters or more: ", password::MIN_LENGTH);
-        let password = Hidden::new(cli::ask(&question)?);
+        let password = ask()?;
         runtime.block_on(choose(&api_client, role, &password))?;
         println!("The password is changed.");
         return Ok(());
     }
     let password = match arguments.new {
-        true => runtime.block_on(renew(&api_client, role))?,
+        true => runtime.block_on(renew(&api_client, &settings::password(role)))?,
         false => runtime.block_on(current(&api_client, role))?,
     };
     println!("{}", password.reveal());
+    Ok(())
+}
+
+fn ask() -> anyhow::Result<Hidden<String>> {
+    let question = format!("New password, {} characters or more: ", password::MIN_LENGTH);
+    Ok(Hidden::new(cli::ask(&question)?))
+}
+
+async fn of_routes(api_client: &ApiClient, arguments: &Arguments) -> anyhow::Result<()> {
+    if arguments.off {
+        store(api_client, &ROUTES_PASSWORD, None).await?;
+        println!("Removed the password for routes. Nobody can sign in there now.");
+    } else if arguments.stdin {
+        set(api_client, &ROUTES_PASSWORD, &ask()?).await?;
+        println!("The password is changed.");
+    } else {
+        ensure!(
+            arguments.new,
+            "the password for routes cannot be shown: run bramble password --routes --new to generate a new one"
+        );
+        println!("{}", renew(api_client, &ROUTES_PASSWORD).await?.reveal());
+    }
     Ok(())
 }
 
@@ -93,7 +123,7 @@ async fn current(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hid
     );
     match first(api_client).await? {
         Some(password) => Ok(password),
-        None => renew(api_client, role).await,
+        None => renew(api_client, &settings::password(role)).await,
     }
 }
 
@@ -126,9 +156,9 @@ pub async fn for_screen(api_client: &ApiClient) -> PagePassword {
     }
 }
 
-async fn renew(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hidden<String>> {
+async fn renew(api_client: &ApiClient, setting: &Setting<String>) -> anyhow::Result<Hidden<String>> {
     let password = password::random().map_err(anyhow::Error::msg)?;
-    set(api_client, role, &password).await?;
+    set(api_client, setting, &password).await?;
     Ok(password)
 }
 
@@ -143,16 +173,24 @@ async fn choose(api_client: &ApiClient, role: AccessRole, password: &Hidden<Stri
     if let Some(other) = Credentials::new(&labels, first).other_role(password, role) {
         bail!("the role {other} has this password already: choose another one for the role {role}");
     }
-    set(api_client, role, password).await
+    set(api_client, &settings::password(role), password).await
 }
 
-async fn set(api_client: &ApiClient, role: AccessRole, password: &Hidden<String>) -> anyhow::Result<()> {
+async fn set(
+    api_client: &ApiClient,
+    setting: &Setting<String>,
+    password: &Hidden<String>,
+) -> anyhow::Result<()> {
     let record = password::record(password).map_err(anyhow::Error::msg)?;
-    store(api_client, role, Some(record)).await
+    store(api_client, setting, Some(record)).await
 }
 
-async fn store(api_client: &ApiClient, role: AccessRole, record: Option<String>) -> anyhow::Result<()> {
-    let set = |spec: &mut ClusterSpec| settings::password(role).set(spec, record.clone());
+async fn store(
+    api_client: &ApiClient,
+    setting: &Setting<String>,
+    record: Option<String>,
+) -> anyhow::Result<()> {
+    let set = |spec: &mut ClusterSpec| setting.set(spec, record.clone());
     Ok(api_client.change("/swarm", set).await?)
 }
 

@@ -38,6 +38,10 @@ pub enum Input {
     Store,
     /// On a manager, the alerts' settings in the store.
     AlertSettings,
+    /// On a manager, the number of devices.
+    Devices,
+    /// On a manager, the settings for the public name's record.
+    DynamicDns,
     /// On a manager, the nodes' reports.
     Reports,
 }
@@ -144,6 +148,10 @@ fn subscribe(backend: &Backend, manager: Option<&Manager>, inputs: &[Input]) -> 
             Input::AlertSettings => changes_of(manager?.store().watch(), |view| {
                 controlapi::alerts::stored(view).map(|stored| stored.spec.clone())
             }),
+            Input::Devices => changes_of(manager?.store().watch(), |view| {
+                controlapi::remote::devices(view).len()
+            }),
+            Input::DynamicDns => changes_of(manager?.store().watch(), controlapi::remote::dynamic_dns),
             Input::Reports => changes(manager?.reported()),
         })
     };

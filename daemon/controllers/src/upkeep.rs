@@ -14,6 +14,7 @@ pub mod moved_volumes;
 pub mod name_servers;
 pub mod records;
 pub mod releases;
+pub mod remote;
 pub mod time_zone;
 
 pub use crate::alerts::{leader as alerts, leaderless as leaderless_alerts};

@@ -43,6 +43,9 @@ pub struct BoardReport {
     pub readings: serde_json::Map<String, serde_json::Value>,
     /// Its system.
     pub system: BoardSystem,
+    /// Of the board that serves the VPN: the seconds since each device's last handshake, by its public key.
+    #[cfg_attr(test, schemars(with = "Option<std::collections::BTreeMap<String, u32>>"))]
+    pub device_contacts: Option<crate::remote::Contacts>,
 }
 
 /// The tasks of a board.

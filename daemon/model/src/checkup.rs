@@ -2,6 +2,7 @@
 
 use crate::{BoardReport, Timestamp};
 use serde::{Deserialize, Serialize};
+use std::net::Ipv4Addr;
 
 /// The reply for the part `hardware`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -73,6 +74,20 @@ pub struct ClockCheckup {
     pub now: Timestamp,
     /// True if a time server has set the clock; absent without systemd-timesyncd.
     pub synchronized: Option<bool>,
+}
+
+/// The reply for the part `line`: the home's connection to the internet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct LineCheckup {
+    /// The address at which the internet sees the home.
+    pub public_address: Option<Ipv4Addr>,
+    /// Why that address is unknown.
+    pub error: Option<String>,
+    /// The router's own outer address: absent unless it answers by UPnP, and `0.0.0.0` if it has none.
+    pub router_address: Option<Ipv4Addr>,
+    /// The IPv4 addresses of the name that was given.
+    pub name_addresses: Vec<Ipv4Addr>,
 }
 
 /// The path between a board and one other. The reply for the part `paths` is a list of these.

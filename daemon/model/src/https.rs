@@ -223,6 +223,12 @@ pub struct RouteStatus {
     pub port: u16,
     /// The clients that get an answer.
     pub reach: Reach,
+    /// True if clients must sign in first.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub sign_in: bool,
+    /// For a second name, the `.local` name that it stands for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub alias_of: Option<String>,
     /// The route's certificate.
     pub certificate: CertificateStatus,
 }
@@ -273,4 +279,11 @@ pub struct AuthorityStatus {
 pub fn is_within(name: &str, domain: &str) -> bool {
     name.strip_suffix(domain)
         .is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+}
+
+/// True of a name in the DNS that leaves room for the label of an ACME challenge.
+pub fn is_host_name(text: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    let is_label = |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(is_allowed);
+    text.len() <= 230 && text.split('.').all(is_label)
 }

@@ -23,6 +23,7 @@
 //! | `LocalVolume` | the leader's plan, from inventories and tasks; which copy counts: also the user, through `controlapi` |
 //! | `Operation::status` | the leader's plan |
 //! | `Alerting::log` | the leader's alerts; its list of targets: also `controlapi`, with the spec |
+//! | `RemoteAccess` | the user, through `controlapi`; its `record` and the devices' last contacts: the leader's loops |
 //! | `Certificate`, `HttpsSettings::authority`, `::account` | the leader's `certificates`; requests for a replacement: the user, through `controlapi` |
 //!
 //! This crate must not know clocks, sockets or logs.
@@ -86,6 +87,7 @@ pub mod network_map;
 pub mod node;
 pub mod null;
 mod operation;
+pub mod password;
 mod path;
 mod platform;
 mod port_range;
@@ -94,6 +96,7 @@ mod push;
 pub mod ratio;
 mod redact;
 mod reference;
+pub mod remote;
 mod replicated_volume;
 mod resources;
 mod restart;
@@ -183,7 +186,7 @@ pub use trust::TrustedWorkers;
 pub use update::*;
 pub use volume::*;
 pub use volume_driver::VolumeDriver;
-pub use wireguard::{NoWireguardKey, WireguardKey};
+pub use wireguard::{NoWireguardKey, WireguardKey, WireguardPair};
 
 /// Labels: what a user wrote beside an object, sorted by key.
 pub type Labels = std::collections::BTreeMap<String, String>;

@@ -1,8 +1,14 @@
 //! Routes: the names under which every board passes HTTP and HTTPS on to a service.
 
-use crate::{Hidden, ServiceId};
+use crate::remote::Gateway;
+use crate::{Hidden, ServiceId, Subnet};
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
+use serde_with::{DeserializeFromStr, SerializeDisplay};
 use std::collections::BTreeMap;
+use std::fmt;
+use std::net::IpAddr;
+use std::str::FromStr;
 
 /// The clients that a route, or a published port at an IPv6 address, answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -35,6 +41,63 @@ pub struct Route {
     /// The clients that get an answer.
     #[serde(default, skip_serializing_if = "Reach::is_lan")]
     pub reach: Reach,
+    /// Present if clients must sign in first: the paths that are exempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sign_in: Option<Vec<String>>,
+}
+
+/// Addresses and subnets, written as `192.168.1.5,10.8.0.0/24`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, SerializeDisplay, DeserializeFromStr)]
+pub struct AddressList(pub Vec<IpNet>);
+
+impl AddressList {
+    /// True if an entry covers the address.
+    pub fn contains(&self, address: IpAddr) -> bool {
+        self.0.iter().any(|entry| entry.contains(&address))
+    }
+}
+
+impl FromIterator<Subnet> for AddressList {
+    fn from_iter<I: IntoIterator<Item = Subnet>>(subnets: I) -> Self {
+        Self(subnets.into_iter().map(|subnet| subnet.0.into()).collect())
+    }
+}
+
+impl FromStr for AddressList {
+    type Err = std::net::AddrParseError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
+        let parse = |entry: &str| {
+            entry
+                .parse()
+                .or_else(|_| entry.parse::<IpAddr>().map(IpNet::from))
+        };
+        entries.map(parse).collect::<Result<_, _>>().map(Self)
+    }
+}
+
+impl fmt::Display for AddressList {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&Vec::from_iter(self.0.iter().map(IpNet::to_string)).join(","))
+    }
+}
+
+/// The proxies before the cluster's own. Their clients count as the internet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TrustedProxies {
+    /// The setting `trusted_proxies`.
+    pub named: AddressList,
+    /// The cluster's own addresses, while a service is a tunnel. Requests from there are the tunnel's if they have `X-Forwarded-For`.
+    pub tunnels: AddressList,
+}
+
+impl TrustedProxies {
+    /// True in a cluster without such proxies.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// A certificate that boards present.
@@ -58,7 +121,7 @@ pub struct Https {
     pub challenges: BTreeMap<String, String>,
 }
 
-/// Everything that a board's proxy needs, except the backends.
+/// Everything that a board needs to serve routes, except the backends.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Routing {
@@ -66,6 +129,15 @@ pub struct Routing {
     pub routes: Vec<Route>,
     /// Certificates and challenges.
     pub https: Https,
+    /// The proxies whose forwarded headers count.
+    #[serde(skip_serializing_if = "TrustedProxies::is_empty")]
+    pub proxies: TrustedProxies,
+    /// The hash of the password for routes with a sign-in.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub password: Option<Hidden<String>>,
+    /// None unless the cluster has devices, or answers the LAN's DNS queries.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<Gateway>,
 }
 
 impl Routing {

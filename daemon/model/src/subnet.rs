@@ -1,19 +1,20 @@
 //! IPv4 subnets of networks.
 
 use ipnet::Ipv4Net;
+use serde_with::{DeserializeFromStr, SerializeDisplay};
 use std::fmt;
 use std::net::Ipv4Addr;
 use std::str::FromStr;
 
 /// The subnet of the default network, behind every board's bridge. No overlay network may overlap it.
-pub const BOARD_SUBNET: Subnet = Subnet(Ipv4Net::new_assert(Ipv4Addr::new(172, 30, 0, 0), 16));
+pub const BOARD_SUBNET: Subnet = Subnet::constant(Ipv4Addr::new(172, 30, 0, 0), 16);
 
 /// The DNS server's address inside the network namespace of each container that has its own.
 pub const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
 
 /// An IPv4 subnet. Its host bits are zero.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Subnet(Ipv4Net);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, SerializeDisplay, DeserializeFromStr)]
+pub struct Subnet(pub(crate) Ipv4Net);
 
 /// The text is not a valid subnet.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -21,6 +22,11 @@ pub struct Subnet(Ipv4Net);
 pub struct SubnetError(String);
 
 impl Subnet {
+    /// For constants: a prefix above 32 fails the compilation.
+    pub(crate) const fn constant(first: Ipv4Addr, prefix: u8) -> Self {
+        Self(Ipv4Net::new_assert(first, prefix))
+    }
+
     /// The subnet with `prefix` bits (at most 32) that contains an address.
     pub fn around(address: Ipv4Addr, prefix: u8) -> Self {
         Self(Ipv4Net::new(address, prefix.min(32)).unwrap_or_default().trunc())

@@ -11,7 +11,7 @@ mod update;
 
 pub use device::{Device, is_on_every_board};
 pub use page::ServicePage;
-pub use route::{ROUTE_LABEL, RouteName, needs_ingress, routes_of};
+pub use route::{ROUTE_LABEL, RouteName, SIGN_IN_LABEL, TUNNEL_LABEL, is_tunnel, needs_ingress, routes_of};
 pub use update::{UpdateBackup, UpdatePolicy, UpdateWindow};
 
 use crate::{HostOptions, NamespaceMode, Schedule, bytes};
@@ -24,7 +24,8 @@ const PREFIX: &str = "bramble.";
 /// The valid labels, for error messages.
 const KNOWN: &str = "bramble.devices, bramble.privileged, bramble.shm_size, bramble.pid, bramble.ipc, \
      bramble.depends_on, bramble.network_of, bramble.strategy, bramble.rebalance, bramble.volume_affinity, bramble.start_limit, \
-     bramble.schedule, bramble.page, bramble.route, bramble.reach, bramble.update and \
+     bramble.schedule, bramble.page, bramble.route, bramble.reach, bramble.sign_in, bramble.sign_in.except, \
+     bramble.tunnel, bramble.update and \
      bramble.update.{window,interval,min_age,healthy_time,backup}";
 const NO_UPDATES: &str = "not supported for jobs, which have no rolling updates";
 /// The maximum number of dependencies of a service.
@@ -57,6 +58,12 @@ pub struct LabelOptions {
     pub routes: Vec<RouteName>,
     /// `bramble.reach`: the clients that the routes answer, and the published ports at IPv6 addresses.
     pub reach: Reach,
+    /// `bramble.sign_in`: the routes ask for the cluster's password for routes.
+    pub sign_in: bool,
+    /// `bramble.sign_in.except`: paths that need no sign-in, with all that is below them.
+    pub open_paths: Vec<String>,
+    /// `bramble.tunnel`: the service passes requests from the internet on to routes.
+    pub is_tunnel: bool,
     /// `bramble.update` and its settings: how the service follows its image's tag.
     pub update: UpdatePolicy,
 }
@@ -131,6 +138,12 @@ impl LabelOptions {
         }
         if !options.routes.is_empty() && spec.is_job() {
             return refuse("route", "not supported for jobs, whose tasks end");
+        }
+        if options.sign_in && options.routes.is_empty() {
+            return refuse(
+                "sign_in",
+                "only routes can have a sign-in: add the label bramble.route",
+            );
         }
         let lacks_network = |network: &NetworkAttachmentConfig| {
             matches!(network.target(), "host" | "none") || network.container().is_some()
@@ -211,6 +224,9 @@ impl LabelOptions {
             "page" => self.page = Some(value.parse()?),
             "route" => self.routes = route::names(value)?,
             "reach" => self.reach = route::reach(value)?,
+            "sign_in" => self.sign_in = truth()?,
+            "sign_in.except" => self.open_paths = route::paths(value)?,
+            "tunnel" => self.is_tunnel = truth()?,
             _ if self.update.read(name, value)? => {}
             _ => return Err(format!("not known; the valid labels are {KNOWN}")),
         }

@@ -58,8 +58,9 @@ pub use filters::{Filters, Names};
 pub use host_options::{HostOptions, NamespaceMode};
 pub use image_change::ImageChanges;
 pub use label_options::{
-    Device, LabelOptionError, LabelOptions, ROUTE_LABEL, RouteName, ServicePage, Strategy, UpdateBackup,
-    UpdatePolicy, UpdateWindow, is_on_every_board, needs_ingress, routes_of,
+    Device, LabelOptionError, LabelOptions, ROUTE_LABEL, RouteName, SIGN_IN_LABEL, ServicePage, Strategy,
+    TUNNEL_LABEL, UpdateBackup, UpdatePolicy, UpdateWindow, is_on_every_board, is_tunnel, needs_ingress,
+    routes_of,
 };
 pub use placement::{constraints, fits};
 pub use references::ServiceReferences;

@@ -16,7 +16,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("card", &["model"]),
     // network
     ("acme", &["model", "outgoing", "resolver"]),
-    ("admission", &[]),
+    ("admission", &["model"]),
     ("companion", &[]),
     (
         "dataplane",
@@ -127,6 +127,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     (
         "web",
         &[
+            "admission",
             "apps",
             "atomicfile",
             "card",
@@ -142,11 +143,13 @@ pub const CRATES: &[(&str, &[&str])] = &[
     (
         "controllers",
         &[
+            "acme",
             "appliance",
             "atomicfile",
             "backup",
             "containers",
             "controlapi",
+            "discovery",
             "disks",
             "drbd",
             "exec",
@@ -159,6 +162,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "node",
             "notifier",
             "pki",
+            "resolver",
             "rpc",
             "runtime",
             "server",

@@ -6,12 +6,23 @@ use appliance::conditions::{BoardConditions, Source};
 use dataplane::{Network, PagesNetworking, RoutedNetworking};
 use drbd::Replicated;
 use exec::{Engine, Networking, Replication as _};
+use model::route::Routing;
 use model::{Condition, ConditionKind, Labels};
 use node::settings::Config;
 use runtime::Runtime;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
+
+/// The parts that [`open`] has recovered.
+pub struct Opened {
+    pub network: Network,
+    /// The routing of the board's newest network map.
+    pub routing: watch::Receiver<Arc<Routing>>,
+    pub engine: Engine,
+    pub runtime: Runtime,
+    pub replicated: Replicated,
+}
 
 /// Recovers the existing containers, networks and volume replicas, and reports their problems to `conditions`. `labels` are the board's.
 ///
@@ -22,7 +33,7 @@ pub async fn open(
     labels: watch::Receiver<Labels>,
     page: &WebPage,
     conditions: &BoardConditions,
-) -> anyhow::Result<(Network, Engine, Runtime, Replicated)> {
+) -> anyhow::Result<Opened> {
     let network = Network::open(networking(config, page.port_80()))
         .await
         .context("setting up the board's network")?;
@@ -30,6 +41,7 @@ pub async fn open(
     let routed = RoutedNetworking::open(network.clone(), &config.node.run_dir, page.port_80())
         .await
         .context("looking for the routes' proxy")?;
+    let routing = routed.routing();
     let networking: Arc<dyn Networking> = Arc::new(PagesNetworking {
         networking: Arc::new(routed),
         port: page.port.clone(),
@@ -51,7 +63,13 @@ pub async fn open(
         networking,
         replication: Arc::new(replicated.clone()),
     };
-    Ok((network, engine, runtime, replicated))
+    Ok(Opened {
+        network,
+        routing,
+        engine,
+        runtime,
+        replicated,
+    })
 }
 
 fn networking(config: &Config, port_80: Option<u16>) -> dataplane::Config {

@@ -11,7 +11,7 @@ use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
     alerts, cluster_events, data_disks, hangs, held_volumes, image_checks, image_cleanup, image_names,
     images_of_copies, leaderless_alerts, leftover_volumes, memory_pressure, moved_volumes, name_servers,
-    operations, records, releases, time_zone,
+    operations, records, releases, remote, time_zone,
 };
 use dataplane::Network;
 use discovery::Discovery;
@@ -19,9 +19,11 @@ use drbd::Replicated;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use model::BoardState;
+use model::route::Routing;
 use node::addresses::Watcher;
 use node::settings::Config;
-use node::{floating, neighbours, paths, report, routes};
+use node::{floating, gateway, neighbours, paths, report, routes};
+use std::sync::Arc;
 use tokio::sync::watch;
 
 /// The parts of a board that only its loops use.
@@ -29,6 +31,7 @@ pub struct Parts {
     pub sensors: Sensors,
     pub addresses: Watcher,
     pub network: Network,
+    pub routing: watch::Receiver<Arc<Routing>>,
     pub replicated: Replicated,
     pub discovery: Discovery,
     /// Follows the discovery sources, if the card names any.
@@ -53,6 +56,8 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_manager("checks of tags",            &[Store, Reports],            image_checks::follow);
     loops.on_manager("checks of releases",        &[Seconds(5)],                releases::follow);
     loops.on_manager("alerts",                    &[AlertSettings],             alerts::follow);
+    loops.on_manager("contacts of devices",       &[Devices],                   remote::note_contacts);
+    loops.on_manager("public address",            &[DynamicDns],                remote::follow_address);
     loops.on_board("alerts without a leader",     &[AlertFallback, Membership], leaderless_alerts::follow);
 
     loops.on_board("history of conditions",       &[Seconds(3)],                records::note_conditions);
@@ -89,6 +94,10 @@ fn start_followers(loops: &mut Loops<'_>, parts: Parts) {
     tasks.spawn("sensors", parts.sensors.follow(stop()));
     tasks.spawn("addresses", parts.addresses.follow(node().others(), stop()));
     tasks.spawn("floating address", floating::follow(node(), stop()));
+    tasks.spawn(
+        "VPN and names",
+        gateway::follow(node(), parts.routing, parts.page_port.clone(), stop()),
+    );
     tasks.spawn("routes", routes::follow(node(), parts.network.clone(), stop()));
     tasks.spawn(
         "discovery",

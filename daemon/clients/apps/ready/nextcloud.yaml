@@ -14,13 +14,14 @@ services:
       # Nextcloud reads the client's address and protocol from the route's headers.
       APACHE_DISABLE_REWRITE_IP: "1"
       TRUSTED_PROXIES: 10.0.0.0/8 172.30.0.0/16
-    # The image reads NEXTCLOUD_TRUSTED_DOMAINS only at the installation, and Nextcloud would refuse a new address.
+    # The image reads NEXTCLOUD_TRUSTED_DOMAINS only at the installation, and Nextcloud would refuse a new address or a second name.
+    # The proxy passes on only the route's own names.
     entrypoint:
       - /bin/sh
       - -ec
       - |
         hook=/docker-entrypoint-hooks.d/before-starting/address.sh
-        printf '%s\n' '#!/bin/sh' 'php /var/www/html/occ config:system:set trusted_domains 1 --value=${ADDRESS}' >$$hook
+        printf '%s\n' '#!/bin/sh' 'php /var/www/html/occ config:system:set trusted_domains 1 --value="*"' >$$hook
         chmod 755 $$hook
         exec /entrypoint.sh apache2-foreground
     volumes:

@@ -8,6 +8,8 @@ services:
       PAPERLESS_ADMIN_USER: ${USERNAME}
       PAPERLESS_ADMIN_PASSWORD: ${PASSWORD}
       PAPERLESS_CSRF_TRUSTED_ORIGINS: https://${ADDRESS}
+      # For the route's second names.
+      PAPERLESS_PROXY_SSL_HEADER: '["HTTP_X_FORWARDED_PROTO", "https"]'
       # Otherwise all clients of the route share one limit for failed sign-ins.
       PAPERLESS_ALLAUTH_TRUSTED_CLIENT_IP_HEADER: X-Real-IP
       PAPERLESS_TIME_ZONE: ${TZ}

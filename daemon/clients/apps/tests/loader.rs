@@ -2,7 +2,6 @@
 #![allow(clippy::unwrap_used)]
 
 use bramble_apps::{self as apps, Check, Field, File, Kind, Loader, Severity, Source, Value, ready};
-use std::collections::BTreeMap;
 
 const SHOP: &str = include_str!("shop.yaml");
 
@@ -286,8 +285,18 @@ async fn every_ready_app_gets_a_plan() {
         "an app has a compose file and an icon"
     );
     for (app, board) in ready::all().into_iter().zip(["", "pi-1"].into_iter().cycle()) {
+        let answers = [
+            ("BOARD", board),
+            ("TOKEN", "t0ken"),
+            ("FLOATING_ADDRESS", "192.168.1.50"),
+        ];
         let filled = app
-            .fill(&BTreeMap::from([("BOARD".to_owned(), board.to_owned())]), None)
+            .fill(
+                &answers
+                    .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                    .into(),
+                None,
+            )
             .unwrap();
         let steps = filled.steps("home.local");
         assert!(!steps.concat().contains("${"), "{steps:?}");

@@ -7,6 +7,7 @@ mod app;
 pub mod backup;
 mod console;
 mod context;
+mod device;
 mod disk;
 mod doctor;
 mod history;
@@ -67,6 +68,16 @@ pub enum Command {
         /// The subcommand.
         #[command(subcommand)]
         command: Option<https::Command>,
+        /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
+        #[arg(long, value_name = "SOCKET", global = true)]
+        api: Option<PathBuf>,
+    },
+    /// Let phones and laptops reach the apps from anywhere, by WireGuard.
+    #[command(after_help = device::EXAMPLES)]
+    Device {
+        /// The subcommand.
+        #[command(subcommand)]
+        command: Option<device::Command>,
         /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
@@ -166,6 +177,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
             runtime.block_on(Box::pin(operation::run(command, &find(api)?)))
         }
         Command::Https { command, api } => runtime.block_on(Box::pin(https::run(command, &find(api)?))),
+        Command::Device { command, api } => runtime.block_on(Box::pin(device::run(command, &find(api)?))),
         Command::Alert { command, api } => runtime.block_on(Box::pin(alert::run(command, &find(api)?))),
         Command::App { command, api } => runtime.block_on(Box::pin(app::run(command, &find(api)?))),
         Command::Disk { command, api } => runtime.block_on(Box::pin(disk::run(command, &find(api)?))),

@@ -1,14 +1,14 @@
 //! Access to the page: passwords and sessions.
 
 use crate::credentials::Credentials;
-use crate::guesses::SignInThrottle;
-use crate::password;
 use crate::refusal::{Refusal, at};
 use crate::sessions::Sessions;
+use admission::SignInThrottle;
 use axum::http::{HeaderMap, header};
 use client::ApiClient;
 use model::api;
 use model::errdefs::{Error, Reason};
+use model::password;
 use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, HistoryEntry, Severity, Timestamp};
 use parking_lot::Mutex;
 use serde::Deserialize;

@@ -6,7 +6,8 @@ use client::ApiClient;
 use model::Timestamp;
 use model::api;
 use model::errdefs::Error;
-use model::https::{CertificateStatus, RouteStatus};
+use model::https::{CertificateStatus, RouteStatus, is_within};
+use model::remote::{INTERNAL_DOMAIN, VPN_ADDRESS};
 use serde::Deserialize;
 
 /// The form of the floating address.
@@ -39,6 +40,33 @@ pub(crate) async fn change(engine: &ApiClient, form: &Form) -> Result<&'static s
             Err(Refusal { error, field })
         }
     }
+}
+
+/// True if the browser came by the VPN or by a name of the cluster's name server, so that it may not resolve `.local` names.
+pub(crate) fn is_away(host: &str) -> bool {
+    is_within(host, INTERNAL_DOMAIN) || host.parse() == Ok(VPN_ADDRESS)
+}
+
+/// Each route under the one name that works for a browser that came by `host`.
+pub(crate) fn for_browser<'a>(
+    routes: &'a [RouteStatus],
+    host: &str,
+) -> impl Iterator<Item = &'a RouteStatus> {
+    let is_away = is_away(host);
+    // Phone apps ignore the local authority, so the name in the owner's domain comes first, once it has a certificate.
+    let rank = |alias: &&RouteStatus| {
+        (
+            alias.certificate.not_after.is_none(),
+            is_within(&alias.name, INTERNAL_DOMAIN),
+        )
+    };
+    let own = routes.iter().filter(|route| route.alias_of.is_none());
+    own.map(move |route| {
+        let aliases = routes
+            .iter()
+            .filter(|alias| is_away && alias.alias_of.as_ref() == Some(&route.name));
+        aliases.min_by_key(rank).unwrap_or(route)
+    })
 }
 
 /// A route's URL: by HTTPS once the route has a certificate.
@@ -74,6 +102,25 @@ pub(crate) fn certificate_state(certificate: &CertificateStatus, now: Timestamp)
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn links_have_the_name_that_works_where_the_browser_is() {
+        let route = |name: &str, alias_of: Option<&str>| RouteStatus {
+            name: name.to_owned(),
+            alias_of: alias_of.map(str::to_owned),
+            ..RouteStatus::default()
+        };
+        let routes = [
+            route("a.internal", Some("a.local")),
+            route("a.local", None),
+            route("a.example.org", Some("a.local")),
+            route("b.example.org", None),
+        ];
+        let names = |host| Vec::from_iter(for_browser(&routes, host).map(|route| route.name.as_str()));
+        assert_eq!(names("home.local"), ["a.local", "b.example.org"]);
+        assert_eq!(names("home.internal"), ["a.example.org", "b.example.org"]);
+        assert_eq!(names("172.29.83.1"), names("home.internal"));
+    }
     use axum::Router;
     use axum::http::Uri;
     use httpd::HttpError;

@@ -1,6 +1,6 @@
 //! Secrets and records that prove the passwords of the page's roles.
 
-use crate::password;
+use model::password;
 use model::{AccessRole, Hidden, Labels};
 use std::collections::BTreeMap;
 

@@ -73,7 +73,7 @@ async fn ask(
 const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");
 
 async fn sign_in(page: &Router) -> String {
-    let first = crate::password::first(&Hidden::new("key".to_owned()));
+    let first = model::password::first(&Hidden::new("key".to_owned()));
     let form = format!("password={}", first.reveal());
     let (status, _, token) = ask(page, "POST", "/login", &[FORM], &form).await;
     assert_eq!(status, 200, "{token}");
@@ -276,7 +276,7 @@ const ROUTES: &[[&str; 4]] = &[
 /// A page whose Engine API checks roles as the real one does. The password of a lesser role is `ROLE-password`.
 fn page_with_roles(state: &std::path::Path) -> Router {
     let record = |role: AccessRole| {
-        let record = crate::password::record(&Hidden::new(format!("{role}-password")));
+        let record = model::password::record(&Hidden::new(format!("{role}-password")));
         (model::settings::password(role).label.to_owned(), record.unwrap())
     };
     let labels = model::Labels::from([AccessRole::View, AccessRole::Deploy].map(record));

@@ -114,7 +114,7 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
             .first()
             .map(|task| lasting(task.status.timestamp, now))
             .unwrap_or_default(),
-        routes: routes(state, |route| route.service_id == service.id),
+        routes: routes(state, host, |route| route.service_id == service.id),
         ports: ports_of(state, service, &running, host),
         notes,
         download,
@@ -140,8 +140,11 @@ fn last_failure(tasks: &[&Task], now: Timestamp) -> Option<(String, Remedy)> {
     Some((cause, remedy))
 }
 
-fn routes(state: &ClusterState, is_own: impl Fn(&RouteStatus) -> bool) -> Vec<(String, String)> {
-    let all = state.https.iter().flat_map(|https| &https.routes);
+fn routes(state: &ClusterState, host: &str, is_own: impl Fn(&RouteStatus) -> bool) -> Vec<(String, String)> {
+    let all = state
+        .https
+        .iter()
+        .flat_map(|https| addresses::for_browser(&https.routes, host));
     let own = all.filter(|route| is_own(route));
     own.map(|route| (route.name.clone(), addresses::url(route)))
         .collect()
@@ -172,7 +175,11 @@ fn ports_of(state: &ClusterState, service: &Service, running: &[&Task], host: &s
     let folded = |ports: &Option<Vec<PortConfig>>| model::fold_ports(ports.as_deref().unwrap_or_default());
     let published = folded(&service.endpoint.ports).into_iter();
     let published: Vec<PortConfig> = published.filter(|port| port.is_of_mesh()).collect();
-    let address = |task: &Task| board_of(&state.nodes, task)?.status.addr.as_deref();
+    // A device does not reach the boards' own addresses. The holder of the floating address passes their ports on.
+    let address = |task: &Task| match addresses::is_away(host) {
+        true => Some(host),
+        false => board_of(&state.nodes, task)?.status.addr.as_deref(),
+    };
     let host_of = |port: &PortConfig| own_host(&state.nodes, &service.spec, port).unwrap_or(host);
     let mut ports: Vec<Port> = published
         .iter()
@@ -321,7 +328,7 @@ pub(crate) fn of_container(state: &ClusterState, container: &Container, host: &s
             .unwrap_or_default()
             .to_owned(),
         since: since(container, now),
-        routes: routes(state, |route| names().any(|name| name == route.service)),
+        routes: routes(state, host, |route| names().any(|name| name == route.service)),
         ports,
         download: None,
         notes: Vec::new(),

@@ -192,7 +192,7 @@ async fn idle(typed: Arc<Notify>) {
 
 /// An unguessable name.
 fn random_name() -> Result<String, Error> {
-    let bytes = crate::password::random_bytes::<16>().map_err(Error::Internal)?;
+    let bytes = model::password::random_bytes::<16>().map_err(Error::Internal)?;
     Ok(BASE64_URL_SAFE_NO_PAD.encode(bytes))
 }
 

@@ -6,5 +6,6 @@
 
 pub mod backup;
 pub mod context;
+pub mod device;
 pub mod update;
 pub mod volume;

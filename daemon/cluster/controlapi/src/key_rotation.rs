@@ -56,6 +56,7 @@ pub fn rotate(view: &View, which: Keys, now: Timestamp) -> Result<Transaction, E
     transaction.update(cluster);
     if which == Keys::All {
         certificates::replace_keys(view, &mut transaction, now);
+        crate::remote::revoke_all(view, &mut transaction, now);
     }
     Ok(transaction)
 }

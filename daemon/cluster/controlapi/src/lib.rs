@@ -53,6 +53,7 @@ mod port_ranges;
 mod public_view;
 mod registry_logins;
 mod releases;
+pub mod remote;
 mod request;
 mod routes;
 pub mod secrets_configs;

@@ -183,6 +183,11 @@ impl PublicView {
         certificates::status(&self.0.view, self.0.now)
     }
 
+    /// The devices, with the contacts that the holder of the floating address reports.
+    pub fn remote(&self, contacts: &model::remote::Contacts) -> model::remote::RemoteStatus {
+        crate::remote::status(&self.0.view, contacts, self.0.now)
+    }
+
     /// The alerts and their targets, without URLs and logins.
     pub fn alerts(&self) -> model::alert::AlertStatus {
         crate::alerts::status(&self.0.view)

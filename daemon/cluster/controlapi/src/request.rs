@@ -8,6 +8,7 @@ use crate::certificates::HttpsChange;
 use crate::cluster::Rotate;
 use crate::deployments::{self, Deployment};
 use crate::key_rotation::Keys;
+use crate::remote::RemoteChange;
 use crate::secrets_configs::Edit;
 use crate::services::{ServiceRequest, SpecSource};
 use crate::{
@@ -110,6 +111,8 @@ pub enum Request {
     Https(HttpsChange),
     /// Changes the settings or the log of alerts.
     Alerts(AlertChange),
+    /// Changes the devices, or records their contacts or the public address.
+    Remote(RemoteChange),
 }
 
 /// A change to a standalone container.
@@ -203,6 +206,7 @@ impl Request {
             Self::ImageNames(node, change) => image_names::change(view, &node, &change, now),
             Self::Https(change) => change.decide(view, now),
             Self::Alerts(change) => change.decide(view, now),
+            Self::Remote(change) => change.decide(view, now, rng),
         }?;
         releases::check(view, &transaction)?;
         Ok(transaction)
@@ -225,6 +229,7 @@ impl Request {
             | Self::CreateVolume(..)
             | Self::Https(_)
             | Self::Alerts(_)
+            | Self::Remote(_)
             | Self::ImageNames(..)
             | Self::CreateOperation(..)
             | Self::CancelOperation(_)

@@ -1,5 +1,6 @@
 //! Routes: each name belongs to one service, and none is the web page's.
 
+use model::Protocol;
 use model::errdefs::Error;
 use model::{Service, ServiceId, ServiceSpec};
 use spec::{LabelOptions, ROUTE_LABEL};
@@ -13,7 +14,9 @@ pub fn available(
     spec: &ServiceSpec,
     is_standalone: bool,
 ) -> Result<(), Error> {
-    let wanted = LabelOptions::checked(&spec.labels).routes;
+    let options = LabelOptions::checked(&spec.labels);
+    check_releases(view, &options)?;
+    let wanted = options.routes;
     if wanted.is_empty() {
         return Ok(());
     }
@@ -33,6 +36,21 @@ pub fn available(
         ))),
         None => Ok(()),
     }
+}
+
+/// A board of an older release would serve a route without its sign-in, and take a tunnel's clients for the LAN.
+fn check_releases(view: &View, options: &LabelOptions) -> Result<(), Error> {
+    let label = match (options.sign_in, options.is_tunnel) {
+        (true, _) => spec::SIGN_IN_LABEL,
+        (_, true) => spec::TUNNEL_LABEL,
+        _ => return Ok(()),
+    };
+    view.nodes().find(|node| node.protocol() < Protocol::V3).map_or(Ok(()), |node| {
+        Err(Error::precondition(format!(
+            "label {label}: board {} runs an older release, which would ignore it: update the board first (bramble update)",
+            node.description.hostname
+        )))
+    })
 }
 
 /// The names at which browsers open the web page, with their owners. A service with such a name would get the page's cookies.

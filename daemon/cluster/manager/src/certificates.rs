@@ -6,6 +6,7 @@ use crate::ManagerContext;
 use controlapi::certificates::{self, Plan};
 use model::LastMessage;
 use model::https::{AcmeSettings, Certificate, HttpsSettings, Source};
+use model::remote::RemoteAccess;
 use model::{Node, Service};
 use order::Session;
 use state::{Kind, View};
@@ -108,8 +109,11 @@ async fn inputs_changed(views: &mut watch::Receiver<View>, planned: View) -> boo
         is_same::<Certificate>,
         is_same::<HttpsSettings>,
         is_same::<Node>,
+        is_same::<RemoteAccess>,
     ];
-    let differs = |view: &View| !inputs.iter().all(|is_same| is_same(&planned, view));
+    let differs = |view: &View| {
+        view.cluster() != planned.cluster() || !inputs.iter().all(|is_same| is_same(&planned, view))
+    };
     views.wait_for(differs).await.is_ok()
 }
 

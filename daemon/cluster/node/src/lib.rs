@@ -28,6 +28,7 @@ mod credentials;
 pub mod daemon_tasks;
 mod engine_fault;
 pub mod floating;
+pub mod gateway;
 mod join_key;
 pub mod join_requests;
 mod joining;

@@ -27,7 +27,7 @@ pub enum Format {
     Certificates = 8,
     /// Adds what a cluster needs to look after itself: alerts, updates of images, data disks, witnesses.
     Upkeep = 9,
-    /// Adds apps, the operations on a whole app or cluster, and the second place of backups.
+    /// Adds apps, the operations on a whole app or cluster, the second place of backups, and the devices of the VPN.
     Apps = 10,
 }
 

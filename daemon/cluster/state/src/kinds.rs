@@ -7,6 +7,7 @@ use crate::stream::TableSeed;
 use imbl::OrdMap;
 use model::alert::Alerting;
 use model::https::{Certificate, HttpsSettings};
+use model::remote::RemoteAccess;
 use model::{
     App, Cluster, Config, ConfigId, ImageName, ImageRemoval, LocalVolume, Meta, Network, NetworkId, Node,
     NodeId, Operation, OperationId, ReplicatedVolume, Secret, SecretId, Service, ServiceId, Task, TaskId,
@@ -287,4 +288,5 @@ kinds! {
     HttpsSettings(HttpsSettings): id: String as str, https_settings, all_https_settings, "set of HTTPS settings", Certificates;
     Alerting(Alerting): id: String as str, alerting, all_alerting, "set of alert settings", Upkeep;
     App(App): name: String as str, app, apps, "app", Apps;
+    RemoteAccess(RemoteAccess): id: String as str, remote_access, all_remote_access, "set of devices", Apps;
 }

@@ -81,6 +81,7 @@ impl Diagnostics for Backend {
                 let trials = tokio::spawn(Box::pin(node::paths::try_all(node, boards))).await;
                 json!(trials.map_err(|error| Error::internal(&error))?)
             }
+            Checkup::Line(name) => json!(Box::pin(self.try_line(name)).await),
             Checkup::Image(name) => Box::pin(images.digest_in_registry(&name, None))
                 .await
                 .map(|_| json!({}))?,

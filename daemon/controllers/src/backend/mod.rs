@@ -14,6 +14,7 @@ mod needed_images;
 mod peers;
 mod references;
 mod registry;
+mod remote;
 mod replicated_volumes;
 mod swarm;
 pub(crate) mod updates;
@@ -58,7 +59,14 @@ impl server::Backend for Backend {
         // Not `block_in_place`: that moves async work to another thread each time, whose stack and heap then grow too.
         let node = self.node.clone();
         let report = tokio::task::spawn_blocking(move || node::report::gather(&node));
-        report.await.unwrap_or_default()
+        model::BoardReport {
+            device_contacts: Box::pin(node::gateway::contacts(&self.node)).await,
+            ..report.await.unwrap_or_default()
+        }
+    }
+
+    async fn device_contacts(&self) -> model::remote::Contacts {
+        Box::pin(self.contacts_of_holder()).await.unwrap_or_default()
     }
 
     fn floating_address(&self) -> model::FloatingStatus {

@@ -50,6 +50,8 @@ pub enum Source {
     Paths,
     /// The floating address.
     Floating,
+    /// The devices' VPN, and the name server for routes.
+    Gateway,
     /// The containers' memory.
     Memory,
     /// Containers that hang.

@@ -11,6 +11,7 @@ pub use call::{Call, Route, percent_encoded};
 
 use crate::alert::{AlertOptions, AlertPing, AlertStatus, AlertTarget, TestResult};
 use crate::https::{AcmeSettings, HttpsStatus};
+use crate::remote::{NewDevice, RemoteStatus};
 use crate::settings::login::RegistryLogin;
 use crate::{
     AppStatus, BoardReport, BundleManifest, ClientCredentials, Condition, ContextRequest, DataDisk,
@@ -36,7 +37,7 @@ routes! {
         -> HistoryPage;
     /// What the board's discovery sources see.
     View GET "/bramble/discovery" discovery_sources() -> Vec<DiscoverySource>;
-    /// Measures a part of the board: `hardware`, `clock`, `paths`, or `image` with a name.
+    /// Measures a part of the board: `hardware`, `clock`, `paths`, `line` with an optional host name, or `image` with a name.
     Admin POST "/bramble/board/checkup" checkup(; part: &str, name: Option<&str>) -> Value;
     /// The same on a node's board.
     Admin POST "/bramble/nodes/{id}/checkup" node_checkup(id; part: &str, name: Option<&str>) -> Value;
@@ -171,6 +172,12 @@ routes! {
     Admin POST "/bramble/contexts" create_context() with (ContextRequest) -> ClientCredentials;
     /// Revokes the client certificate whose ID has this prefix.
     Admin DELETE "/bramble/contexts/{id}" revoke_context(id) -> ();
+    /// The devices of the VPN with their last contacts, and the way from the internet to the cluster.
+    Admin GET "/bramble/devices" devices() -> RemoteStatus;
+    /// Adds a device. The client makes its keys, and sends only the public key.
+    Admin POST "/bramble/devices" add_device() with (NewDevice) -> RemoteStatus;
+    /// Revokes a device.
+    Admin DELETE "/bramble/devices/{name}" revoke_device(name) -> ();
     /// The join key, the unlock key, and the nodes that lack the current keys.
     Admin GET "/bramble/keys" keys() -> KeyStatus;
     /// Replaces the join key, or with `all` every key. That ends the client's own certificate too.

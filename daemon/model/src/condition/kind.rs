@@ -191,6 +191,12 @@ kinds! {
     AuthorityExpiring = "authority-expiring", Warning;
     /// A route has a public name, and ACME is off.
     NoCertificate = "no-certificate", Hint;
+    /// Devices can't reach the VPN, or the cluster's name server can't listen.
+    Vpn = "vpn", Warning;
+    /// The public name's record can't be kept current.
+    DynamicDns = "dynamic-dns", Warning;
+    /// Routes ask for a sign-in, and no password is set.
+    NoSignInPassword = "no-sign-in-password", Warning;
     /// Alerts can't be delivered to a target, or the ping fails.
     AlertFailed = "alert-failed", Warning;
     /// The list lacks the rest of the cluster.

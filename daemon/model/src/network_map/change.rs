@@ -235,6 +235,7 @@ mod tests {
 
     fn route() -> Route {
         Route {
+            sign_in: None,
             name: "photos.local".to_owned(),
             service: "s".into(),
             port: 80,

@@ -13,13 +13,16 @@ pub mod backup;
 pub mod login;
 mod values;
 
-pub use values::{PublicUrl, TimeZoneName, Value};
+pub use values::{HostName, PublicUrl, TimeZoneName, Value};
 
 use crate::errdefs::Error;
+use crate::route::AddressList;
 use crate::{
     AccessRole, AppUpdateMode, ClusterSpec, FloatingSetting, Labels, SecretSpec, TrustedWorkers, VolumeDriver,
 };
 use std::marker::PhantomData;
+use std::net::Ipv4Addr;
+use std::num::NonZeroU16;
 
 /// Declares a constant for each row, and `ALL` with the rows.
 macro_rules! table {
@@ -50,6 +53,18 @@ table! {
     VOLUME_AFFINITY: bool = crate::VOLUME_AFFINITY, Users;
     /// The address that one board at a time holds.
     FLOATING_ADDRESS: FloatingSetting = "bramble.floating_address", Users;
+    /// The name or address at which devices find the home.
+    PUBLIC_NAME: HostName = "bramble.public_name", Users;
+    /// Whether that name's record is kept current, if it is in the domain of HTTPS.
+    DYNAMIC_DNS: bool = "bramble.dynamic_dns", Users;
+    /// The URL that answers with the home's public address.
+    PUBLIC_ADDRESS_URL: PublicUrl = "bramble.public_address_url", Boards;
+    /// The UDP port of the devices' VPN.
+    VPN_PORT: NonZeroU16 = "bramble.vpn_port", Users;
+    /// Makes the floating address a name server, which asks this one for other names.
+    DNS_UPSTREAM: Ipv4Addr = "bramble.dns_upstream", Users;
+    /// Proxies before the routes, whose clients count as the internet.
+    TRUSTED_PROXIES: AddressList = "bramble.trusted_proxies", Users;
     /// The time zone of all boards, in place of their cards'.
     TIME_ZONE: TimeZoneName = "bramble.timezone", Boards;
     /// The reaction to a new release of the system.
@@ -64,6 +79,8 @@ table! {
     DEPLOY_PASSWORD: String = "bramble.web_password.deploy", Admins;
     /// The hash of the password of the role view.
     VIEW_PASSWORD: String = "bramble.web_password.view", Admins;
+    /// The hash of the password for routes with a sign-in.
+    ROUTES_PASSWORD: String = "bramble.routes_password", Admins;
 }
 
 /// The setting with a role's password.
@@ -243,6 +260,7 @@ mod tests {
         assert!(hidden(AccessRole::Admin).is_empty());
         let secret = [
             "bramble.backup.repository",
+            "bramble.routes_password",
             "bramble.web_password",
             "bramble.web_password.deploy",
             "bramble.web_password.view",

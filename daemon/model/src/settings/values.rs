@@ -1,7 +1,10 @@
 //! The types of settings' values.
 
+use crate::route::AddressList;
 use crate::{AppUpdateMode, FloatingSetting, Timestamp, TrustedWorkers, VolumeDriver};
 use std::fmt;
+use std::net::Ipv4Addr;
+use std::num::NonZeroU16;
 
 /// A type whose values are stored in labels, as their `Display` writes them.
 pub trait Value: fmt::Display + Sized {
@@ -28,6 +31,10 @@ values! {
     String: "a text", standard;
     bool: "true or false", standard;
     usize: "a whole number", standard;
+    NonZeroU16: "a port from 1 to 65535", standard;
+    Ipv4Addr: "an IPv4 address such as 192.168.1.1", standard;
+    AddressList: "at most 64 addresses or subnets, such as 192.168.1.5,10.8.0.0/24", address_list;
+    HostName: "a host name or an IPv4 address without a port, such as vpn.example.org", host_name;
     Timestamp: "a time such as 2026-12-24T03:00:00Z", standard;
     AppUpdateMode: AppUpdateMode::ALLOWED, AppUpdateMode::parse;
     FloatingSetting: FloatingSetting::ALLOWED, FloatingSetting::parse;
@@ -39,6 +46,25 @@ values! {
 
 fn standard<T: std::str::FromStr>(text: &str) -> Option<T> {
     text.parse().ok()
+}
+
+fn address_list(text: &str) -> Option<AddressList> {
+    standard(text).filter(|list: &AddressList| list.0.len() <= 64)
+}
+
+/// A name in the DNS in lower case, or an IPv4 address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HostName(pub String);
+
+fn host_name(text: &str) -> Option<HostName> {
+    let name = text.trim_end_matches('.').to_ascii_lowercase();
+    (name.contains('.') && crate::https::is_host_name(&name)).then_some(HostName(name))
+}
+
+impl fmt::Display for HostName {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.0)
+    }
 }
 
 /// A URL that every role may read.

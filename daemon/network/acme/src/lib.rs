@@ -1,4 +1,4 @@
-//! A client of ACME servers (RFC 8555), and of the DNS providers that publish its DNS-01 challenges.
+//! A client of ACME servers (RFC 8555), and of the DNS providers that publish its DNS-01 challenges and the home's address.
 //!
 //! It takes an order through its steps, each with a time limit. The caller decides when to order, keeps the account, makes the keys and answers
 //! HTTP-01 challenges. This crate must not know the store or routes.
@@ -14,6 +14,7 @@ pub use order::Order;
 use instant_acme::{Account, Identifier, NewAccount, NewOrder};
 use model::Hidden;
 use model::https::{AcmeSettings, DnsSettings};
+use std::net::Ipv4Addr;
 use web::{AcmeTransport, Web};
 
 /// A client with one set of settings.
@@ -97,6 +98,35 @@ impl Client {
         if let Err(error) = dns::change(&self.web, settings, dns::Change::Remove, &record).await {
             tracing::info!(%error, record = record.name, "removing the record of a challenge failed");
         }
+    }
+
+    /// Makes an address the only IPv4 address of a name in the provider's domain.
+    ///
+    /// # Errors
+    /// If the provider can't be reached, or refuses.
+    pub async fn set_address(&self, name: &str, address: Ipv4Addr) -> Result<(), Error> {
+        dns::set_address(&self.web, self.dns()?, name, address).await
+    }
+
+    /// Asks a server on the internet for the address at which it sees this board.
+    ///
+    /// # Errors
+    /// If the server can't be reached, or its answer is no public IPv4 address.
+    pub async fn public_address(&self, url: &str) -> Result<Ipv4Addr, Error> {
+        let request = http::Request::get(url).body(bytes::Bytes::new());
+        let response = self.web.send(request.map_err(Error::new)?).await?;
+        let text = String::from_utf8_lossy(response.body());
+        let address = text
+            .trim()
+            .parse()
+            .ok()
+            .filter(|address| model::remote::is_public(*address));
+        address.ok_or_else(|| {
+            Error::new(format!(
+                "{url} answered with no public IPv4 address (status {})",
+                response.status().as_u16()
+            ))
+        })
     }
 
     fn dns(&self) -> Result<&DnsSettings, Error> {

@@ -6,12 +6,14 @@
 //! Each connection holds a [`Ticket`] for a seat in one [`Pool`], and moves to another pool once its client is authenticated. So strangers
 //! never occupy the seats of members. A [`Limited`] stream enforces its ticket. This crate must not know protocols.
 
+mod guesses;
 mod lan;
 mod limited;
 mod pool;
 mod source;
 mod table;
 
+pub use guesses::SignInThrottle;
 pub use lan::is_on_lan;
 pub use limited::Limited;
 pub use pool::{Pool, Refusal, Ticket};

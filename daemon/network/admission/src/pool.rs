@@ -4,6 +4,7 @@ use crate::Source;
 use crate::table::{Full, Limits, Table};
 use parking_lot::Mutex;
 use std::fmt;
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -66,6 +67,15 @@ impl Pool {
     /// If the pool or the source is at its limit.
     pub fn admit_request(&self, connection: &Ticket) -> Result<Ticket, Refusal> {
         self.issue(connection.0.source, connection.0.evicted.clone())
+    }
+
+    /// The same for a request from the internet, which a proxy may have forwarded. It counts for the address of its client.
+    ///
+    /// # Errors
+    /// If the pool or the client is at its limit.
+    pub fn admit_forwarded(&self, connection: &Ticket, client: IpAddr) -> Result<Ticket, Refusal> {
+        let source = Source::new(client, Ipv6Addr::UNSPECIFIED.into());
+        self.issue(source, connection.0.evicted.clone())
     }
 
     fn issue(&self, source: Source, evicted: CancellationToken) -> Result<Ticket, Refusal> {

@@ -7,38 +7,18 @@ use std::{
     sync::Arc,
 };
 
-use model::{Hidden, WireguardKey};
+use model::WireguardPair;
 use rand::Rng as _;
 use tokio::sync::Mutex;
-use x25519_dalek::{PublicKey, StaticSecret};
 
 use crate::Error;
-
-/// A pair of keys.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pair {
-    /// The private one.
-    pub private: Hidden<[u8; 32]>,
-    /// The public one.
-    pub public: WireguardKey,
-}
-
-impl Pair {
-    fn of(private: [u8; 32]) -> Self {
-        let public = PublicKey::from(&StaticSecret::from(private));
-        Pair {
-            private: Hidden::new(private),
-            public: WireguardKey(public.to_bytes()),
-        }
-    }
-}
 
 /// The file of the board's pair of keys. Copies look at the same one.
 #[derive(Clone)]
 pub struct Keys {
     path: PathBuf,
     /// The last pair read. Locked while a new pair is generated, so that concurrent readers get the same one.
-    seen: Arc<Mutex<Option<Pair>>>,
+    seen: Arc<Mutex<Option<WireguardPair>>>,
 }
 
 impl Keys {
@@ -54,7 +34,7 @@ impl Keys {
     ///
     /// # Errors
     /// [`Error::Kernel`] if the file can't be read or written.
-    pub async fn pair(&self) -> Result<Pair, Error> {
+    pub async fn pair(&self) -> Result<WireguardPair, Error> {
         let mut seen = self.seen.lock().await;
         let there = match (tokio::fs::read(&self.path).await, &*seen) {
             (Ok(bytes), _) => <[u8; 32]>::try_from(bytes).ok(),
@@ -63,16 +43,11 @@ impl Keys {
             (Err(_), Some(pair)) => return Ok(pair.clone()),
             (Err(error), None) => return Err(Error::kernel("reading", self.path.display())(error)),
         };
-        if let (Some(pair), Some(private)) = (&*seen, &there)
-            && pair.private.reveal() == private
-        {
-            return Ok(pair.clone());
-        }
         let private = match there {
             Some(private) => private,
             None => self.make().await?,
         };
-        let pair = Pair::of(private);
+        let pair = WireguardPair::of(private);
         *seen = Some(pair.clone());
         Ok(pair)
     }
@@ -100,7 +75,7 @@ mod tests {
         // Section 5.2: nine times nine, once.
         let mut nine = [0; 32];
         nine[0] = 9;
-        let pair = Pair::of(nine);
+        let pair = WireguardPair::of(nine);
         let hex: String = pair.public.0.iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(
             hex,

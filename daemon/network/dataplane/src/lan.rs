@@ -9,7 +9,7 @@ use std::{
 
 use dns::of_resolv_conf;
 use model::Subnet;
-use netstate::{overlay::network_of, wireguard::DEVICE};
+use netstate::{gateway, overlay::network_of, wireguard::DEVICE};
 
 /// Of the namespace that the calling thread is in.
 const ROUTES: &str = "/proc/thread-self/net/route";
@@ -42,7 +42,9 @@ impl Lan {
             IpAddr::V4(address) if !address.is_loopback() => Some(address),
             _ => None,
         });
-        let ours = |link: &str| link == self.bridge || link == DEVICE || network_of(link).is_some();
+        let ours = |link: &str| {
+            [self.bridge.as_str(), DEVICE, gateway::LINK].contains(&link) || network_of(link).is_some()
+        };
         around(&routes, servers, ours)
     }
 }

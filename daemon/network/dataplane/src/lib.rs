@@ -21,7 +21,7 @@
 //! [`PagesNetworking`] makes the web page yield its port to a task that publishes it. [`nftables`] applies packet filters, and [`dns`] resolves
 //! names for tasks.
 //!
-//! [`RoutedNetworking`] runs the [`proxy`] while the cluster has routes.
+//! [`RoutedNetworking`] runs the [`proxy`] while the cluster has routes. [`Gateway`] serves the devices' VPN and the routes' names.
 //!
 //! [`probes`] show which packets arrive from a board behind a router.
 //!
@@ -36,6 +36,7 @@ mod changes;
 mod config;
 mod controller;
 mod error;
+mod gateway;
 mod kernel;
 mod keys;
 mod lan;
@@ -50,6 +51,7 @@ pub use changes::{Changes, forget_neighbours};
 pub use config::Config;
 pub use controller::{Network, RoutedPeer};
 pub use error::Error;
+pub use gateway::Gateway;
 pub use mdns_limit::limit_mdns;
 pub use page_port::{PagePort, PagesNetworking};
 pub use routes::RoutedNetworking;

@@ -4,12 +4,13 @@ use crate::Network;
 use async_trait::async_trait;
 use exec::{Error, NetworkFailure, Networking, Sandbox, SandboxOptions};
 use model::network_map::NetworkMap;
+use model::route::Routing;
 use model::{Backoff, Subnet, TaskId, WireguardKey};
 use proxy::{Supervisor, Table};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 /// Between restarts of a proxy that keeps failing.
@@ -25,6 +26,7 @@ pub struct RoutedNetworking {
     network: Network,
     tables: mpsc::Sender<Request>,
     port_80: Option<u16>,
+    routing: watch::Sender<Arc<Routing>>,
 }
 
 impl RoutedNetworking {
@@ -43,7 +45,18 @@ impl RoutedNetworking {
             network,
             tables,
             port_80,
+            routing: watch::Sender::default(),
         })
+    }
+
+    /// Follows the routing of the newest map.
+    pub fn routing(&self) -> watch::Receiver<Arc<Routing>> {
+        self.routing.subscribe()
+    }
+
+    fn publish(&self, new: &Arc<Routing>) {
+        self.routing
+            .send_if_modified(|old| std::mem::replace(old, new.clone()) != *new);
     }
 
     /// Waits for the proxy, because managers stop a task once all boards have acknowledged the map without it.
@@ -115,6 +128,7 @@ impl Networking for RoutedNetworking {
 
     async fn apply(&self, mut network_map: Arc<NetworkMap>) -> Result<Vec<NetworkFailure>, Error> {
         let table = Table::of(&network_map, self.port_80);
+        self.publish(&network_map.routing);
         if !network_map.routing.is_empty() {
             // The certificates' keys must not reach the network's files or the DNS process.
             Arc::make_mut(&mut network_map).routing = Arc::default();
@@ -126,6 +140,7 @@ impl Networking for RoutedNetworking {
     }
 
     async fn tear_down(&self) -> Result<(), Error> {
+        self.publish(&Arc::default());
         self.serve(Table::default()).await;
         Networking::tear_down(&self.network).await
     }

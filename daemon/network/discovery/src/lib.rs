@@ -17,6 +17,7 @@ pub mod merging;
 mod peers;
 mod query;
 mod responder;
+mod router;
 
 pub use announcement::{Announcement, Role};
 pub use cluster_name::ClusterName;
@@ -24,3 +25,4 @@ pub use combined::combine;
 pub use host::label;
 pub use mdns::{Discovery, DiscoveryError, DuplicateAddresses, Scope};
 pub use peers::Peer;
+pub use router::router_address;

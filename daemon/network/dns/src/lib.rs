@@ -16,6 +16,8 @@
 //!
 //! The process runs as long as a task is attached. A new one listens at the same ports, for programs that keep their sockets.
 //!
+//! [`RouteServer`] is another kind of server, in the daemon itself: it answers the routes' names to devices and to the LAN.
+//!
 //! This crate must not know containers, or how tasks get their namespaces and addresses.
 //!
 //! Messages are those of `hickory-proto`. Its servers are not used: `hickory-server` decodes and encodes again what it passes on, so
@@ -27,6 +29,7 @@ pub mod message;
 mod process;
 mod redirect;
 mod resolvers;
+mod routes;
 mod saved_tasks;
 mod serve;
 mod servers;
@@ -49,6 +52,7 @@ use tokio::sync::{Mutex, watch};
 
 pub use process::run;
 pub use resolvers::of_resolv_conf;
+pub use routes::{RouteServer, RouteZone};
 use saved_tasks::SavedTasks;
 use state::{State, Task, TaskNamespace};
 use supervisor::{Applied, Desired, Supervisor};

@@ -155,9 +155,14 @@ impl Question {
         Some(bytes(&message, limit))
     }
 
+    /// The name in lower case, unless it has bytes that no host name has.
+    pub fn name(&self) -> Option<String> {
+        Some(text(&self.query.name)?.to_ascii_lowercase())
+    }
+
     /// The name in small letters, if it is that of a host on the LAN: one label and `local`. Longer names belong to name servers.
     pub fn lan_host(&self) -> Option<String> {
-        let name = text(&self.query.name)?.to_ascii_lowercase();
+        let name = self.name()?;
         name.split_once('.')
             .is_some_and(|(_, domain)| domain == "local")
             .then_some(name)

@@ -1,4 +1,4 @@
-//! One task's server: datagrams and streams in, answers out.
+//! One server: datagrams and streams in, answers out.
 //!
 //! Names of the cluster are answered on the spot. Questions for other servers, or for a newer network map, wait in tasks of their own, as many
 //! at a time as [`FORWARDED`]: a container that asks more gets `SERVFAIL` at once, and its neighbours lose nothing.
@@ -16,7 +16,7 @@ use model::network_map::NetworkMap;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpStream, UdpSocket},
-    sync::{Semaphore, oneshot, watch},
+    sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch},
     task::JoinSet,
     time::{Instant, sleep, timeout, timeout_at},
 };
@@ -47,6 +47,35 @@ const NETWORK_MAP_LAG: Duration = Duration::from_secs(4);
 /// container that is really stopped takes so long.
 const START_LAG: Duration = Duration::from_secs(1);
 
+/// A server, but for its sockets.
+pub trait Server: Send + Sync + 'static {
+    /// The answer, if it needs no waiting.
+    fn answer_now(&self, asked: &Question, transport: Transport) -> Option<Vec<u8>>;
+
+    /// The answer to any other question.
+    fn answer_later(
+        &self,
+        asked: &Question,
+        question: &[u8],
+        transport: Transport,
+    ) -> impl Future<Output = Vec<u8>> + Send;
+
+    /// Answers a question, which may take a while.
+    fn answer(
+        &self,
+        asked: &Question,
+        question: &[u8],
+        transport: Transport,
+    ) -> impl Future<Output = Vec<u8>> + Send {
+        async move {
+            match self.answer_now(asked, transport) {
+                Some(answer) => answer,
+                None => self.answer_later(asked, question, transport).await,
+            }
+        }
+    }
+}
+
 /// A task's server, but for its sockets.
 pub struct TaskServer {
     /// The board's networks; none before the first network map.
@@ -58,17 +87,16 @@ pub struct TaskServer {
     /// Count questions for IPv4 and IPv6 addresses, so that these take turns.
     turns: [AtomicUsize; 2],
     forwarded: Semaphore,
-    streams: Semaphore,
     on_lan: Semaphore,
     /// Until then a name that is not found may be one of a network that the board has not received yet.
     settled: Instant,
 }
 
 /// Serves until `stop` is sent to or dropped: if sent to, all who have asked get their answers. When this is over, no socket is left.
-pub async fn serve(sockets: Sockets, server: Arc<TaskServer>, mut stop: oneshot::Receiver<()>) {
+pub async fn serve(sockets: Sockets, server: Arc<impl Server>, mut stop: oneshot::Receiver<()>) {
     let Sockets { udp, tcp } = sockets;
     let udp = Arc::new(udp);
-    let mut work = JoinSet::new();
+    let (mut work, streams) = (JoinSet::new(), Arc::new(Semaphore::new(STREAMS)));
     // One byte more, to tell what is too long from what just fits.
     let mut buffer = vec![0; usize::from(LARGE) + 1];
     let graceful = loop {
@@ -83,9 +111,9 @@ pub async fn serve(sockets: Sockets, server: Arc<TaskServer>, mut stop: oneshot:
                 Err(error) => pause(&error).await,
             },
             came = tcp.accept() => match came {
-                Ok((stream, _)) => if work.len() < FORWARDED + STREAMS {
+                Ok((stream, _)) => if work.len() < FORWARDED + STREAMS && let Ok(place) = streams.clone().try_acquire_owned() {
                     let server = server.clone();
-                    work.spawn(async move { streamed(&server, stream).await });
+                    work.spawn(async move { streamed(&*server, stream, place).await });
                 },
                 Err(error) => pause(&error).await,
             },
@@ -110,7 +138,7 @@ async fn pause(error: &std::io::Error) {
 }
 
 async fn datagram(
-    server: &Arc<TaskServer>,
+    server: &Arc<impl Server>,
     udp: &Arc<UdpSocket>,
     question: &[u8],
     asker: SocketAddr,
@@ -137,10 +165,7 @@ async fn datagram(
 }
 
 /// Serves one stream, question by question, until it is closed, silent or nonsense.
-async fn streamed(server: &TaskServer, mut stream: TcpStream) {
-    let Ok(_place) = server.streams.try_acquire() else {
-        return;
-    };
+async fn streamed(server: &impl Server, mut stream: TcpStream, _place: OwnedSemaphorePermit) {
     while let Ok(Some(question)) = timeout(IDLE_TIMEOUT, next(&mut stream)).await {
         let answer = match parse(&question) {
             Parsed::Invalid => return,
@@ -174,17 +199,8 @@ impl TaskServer {
             namespace,
             turns: Default::default(),
             forwarded: Semaphore::new(FORWARDED),
-            streams: Semaphore::new(STREAMS),
             on_lan: Semaphore::new(lan::AT_ONCE),
             settled: Instant::now() + NETWORK_MAP_LAG,
-        }
-    }
-
-    /// Answers a question, which may take a while.
-    pub async fn answer(&self, asked: &Question, question: &[u8], transport: Transport) -> Vec<u8> {
-        match self.answer_now(asked, transport) {
-            Some(answer) => answer,
-            None => self.answer_later(asked, question, transport).await,
         }
     }
 
@@ -201,14 +217,6 @@ impl TaskServer {
     fn with_newest_zone<T>(&self, look: impl FnOnce(&Zone<'_>) -> T) -> T {
         let network_map = self.network_map.borrow().clone();
         self.with_zone(network_map, look)
-    }
-
-    /// The answer, if the question is about a name of the cluster and no newer map is worth waiting for.
-    fn answer_now(&self, asked: &Question, transport: Transport) -> Option<Vec<u8>> {
-        self.with_newest_zone(|zone| match asked.is_for_stopped_container(zone) {
-            true => None,
-            false => self.answer_by(zone, asked, transport),
-        })
     }
 
     /// The zone's answer; none if the name is not the cluster's.
@@ -236,6 +244,16 @@ impl TaskServer {
         let enough = network_map.wait_for(|network_map| self.with_zone(network_map.clone(), is_enough));
         // Without it, the answer is that of the map that is there.
         let _ = timeout_at(until, enough).await;
+    }
+}
+
+impl Server for TaskServer {
+    /// The answer, if the question is about a name of the cluster and no newer map is worth waiting for.
+    fn answer_now(&self, asked: &Question, transport: Transport) -> Option<Vec<u8>> {
+        self.with_newest_zone(|zone| match asked.is_for_stopped_container(zone) {
+            true => None,
+            false => self.answer_by(zone, asked, transport),
+        })
     }
 
     /// The answer of a newer map if the board is about to get one, else that of other servers.

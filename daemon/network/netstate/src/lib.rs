@@ -11,6 +11,7 @@ mod bridge_subnet;
 pub mod default_network;
 pub mod desired;
 mod error;
+pub mod gateway;
 mod mac;
 pub mod mesh_ipv6;
 pub mod overlay;

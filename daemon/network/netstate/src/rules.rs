@@ -26,7 +26,7 @@ const NO_TRIES: &str = "ct state new sctp vtag != 0 drop";
 
 /// Accepts a packet for which a program of the board has a socket. The test is for `transparent`, which every socket has: `wildcard` matches no
 /// socket in `TIME_WAIT`, so a client that reuses its port would be sent elsewhere.
-const OF_PROGRAM: &str = "socket transparent { 0, 1 } accept";
+pub(crate) const OF_PROGRAM: &str = "socket transparent { 0, 1 } accept";
 
 /// The chain that keeps segments with the mark [`PROMPT`] from being taken for a connection's own.
 fn add_prompting(table: &mut Table) {

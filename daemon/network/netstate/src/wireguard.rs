@@ -86,7 +86,7 @@ pub fn clear_ends(overlays: &[Overlay]) -> impl Iterator<Item = Ipv4Addr> {
     clear.flat_map(|overlay| &overlay.peers).map(|peer| peer.underlay)
 }
 
-/// A peer as the kernel has it.
+/// A peer as the kernel has it, or is to have it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Found {
     /// The address at which it is reached; the kernel follows it when it moves.
@@ -100,22 +100,35 @@ pub struct Found {
 pub enum PeerChange {
     /// The peer goes, and with it all that it shares with this board.
     Remove(WireguardKey),
-    /// The peer is there, at that end, and sends from its own address only.
-    Set(WireguardKey, SocketAddr),
+    /// The peer is there with these settings.
+    Set(WireguardKey, Found),
 }
 
-/// The changes that make the kernel's peers the desired ones. Those that are right keep their sessions.
-pub fn difference(found: &BTreeMap<WireguardKey, Found>, desired: &Peers) -> Vec<PeerChange> {
+/// The settings of boards: each is at its end, and sends from its own address only.
+pub fn settings(boards: &Peers) -> BTreeMap<WireguardKey, Found> {
+    let of_board = |(key, end): (&WireguardKey, &SocketAddr)| {
+        let (endpoint, allowed) = (Some(*end), vec![(address(key).into(), 128)]);
+        (*key, Found { endpoint, allowed })
+    };
+    boards.iter().map(of_board).collect()
+}
+
+/// The changes that make the kernel's peers the desired ones. Those that are right keep their sessions. A desired peer without an endpoint
+/// may be anywhere.
+pub fn difference(
+    found: &BTreeMap<WireguardKey, Found>,
+    desired: &BTreeMap<WireguardKey, Found>,
+) -> Vec<PeerChange> {
     let stray = found.keys().filter(|key| !desired.contains_key(key));
-    let right = |key: &WireguardKey, end: &SocketAddr| {
+    let is_right = |key: &WireguardKey, wanted: &Found| {
         found.get(key).is_some_and(|found| {
-            found.endpoint == Some(*end) && found.allowed == [(address(key).into(), 128)]
+            found.allowed == wanted.allowed && wanted.endpoint.is_none_or(|end| found.endpoint == Some(end))
         })
     };
-    let wrong = desired.iter().filter(|(key, end)| !right(key, end));
+    let wrong = desired.iter().filter(|(key, wanted)| !is_right(key, wanted));
     let removed = stray.map(|key| PeerChange::Remove(*key));
     removed
-        .chain(wrong.map(|(key, end)| PeerChange::Set(*key, *end)))
+        .chain(wrong.map(|(key, wanted)| PeerChange::Set(*key, wanted.clone())))
         .collect()
 }
 

@@ -2,6 +2,7 @@
 
 use crate::body::{Offer, Upload, wait_for_continue};
 use crate::connector::Connector;
+use crate::visitor::Visitor;
 use admission::{Limits, Overflow, Pool, Refusal, Ticket};
 use http::header::EXPECT;
 use http::request::Parts;
@@ -116,9 +117,12 @@ impl Backends {
     }
 
     /// Admits a request of a connection. The request counts until its ticket is dropped.
-    pub fn admit(&self, connection: &Ticket, is_on_lan: bool) -> Result<Ticket, Failure> {
-        let pool = if is_on_lan { &self.lan } else { &self.internet };
-        pool.admit_request(connection).map_err(Failure::Overloaded)
+    pub fn admit(&self, connection: &Ticket, visitor: Visitor) -> Result<Ticket, Failure> {
+        match visitor.is_on_lan {
+            true => self.lan.admit_request(connection),
+            false => self.internet.admit_forwarded(connection, visitor.address),
+        }
+        .map_err(Failure::Overloaded)
     }
 
     /// Sends a request. It is retried if it was not sent, or if it is idempotent and has no body.

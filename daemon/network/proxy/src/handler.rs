@@ -1,4 +1,4 @@
-//! Answers one request: with an ACME challenge, a redirect, an error, or the response of a route's task.
+//! Answers one request: with an ACME challenge, a redirect, a sign-in, an error, or the response of a route's task.
 
 use crate::backends::{Backends, Failure};
 use crate::body::{Offer, Reply};
@@ -6,6 +6,7 @@ use crate::connector::Stream;
 use crate::headers;
 use crate::progress::{Exchange, Progress};
 use crate::site::Site;
+use crate::visitor::Visitor;
 use admission::Ticket;
 use http::header::{self, HeaderValue};
 use http::request::Parts;
@@ -23,9 +24,9 @@ const CHALLENGES: &str = "/.well-known/acme-challenge/";
 
 /// A client's connection. It stays admitted, and delays the proxy's exit, until this is dropped.
 pub struct Client {
-    pub address: HeaderValue,
-    pub is_on_lan: bool,
-    pub is_tls: bool,
+    pub peer: Visitor,
+    /// True for a program of this board, whose calls the packet filter leads to a loopback address.
+    pub is_own_board: bool,
     pub ticket: Ticket,
     pub progress: Arc<Progress>,
     /// True if its last request of HTTP/1.1 has a body.
@@ -34,7 +35,7 @@ pub struct Client {
 }
 
 pub async fn answer(site: &Site, client: &Arc<Client>, request: Request<Incoming>) -> Response<Reply> {
-    let (head, body) = request.into_parts();
+    let (mut head, body) = request.into_parts();
     let is_upload = head.version != Version::HTTP_2 && !body.is_end_stream();
     client.may_be_uploading.store(is_upload, Ordering::Relaxed);
     let Some(authority) = headers::authority(&head) else {
@@ -47,35 +48,55 @@ pub async fn answer(site: &Site, client: &Arc<Client>, request: Request<Incoming
     if let Some(proof) = token.and_then(|token| site.challenges.get(token)) {
         return text(StatusCode::OK, proof.clone());
     }
+    let Some(visitor) = client
+        .peer
+        .behind(&site.proxies, client.is_own_board, &head.headers)
+    else {
+        return text(
+            StatusCode::BAD_REQUEST,
+            "The proxy's X-Forwarded-For must end with an address.\n",
+        );
+    };
     let name = authority.host().trim_end_matches('.').to_ascii_lowercase();
     let fallback = || {
         site.fallback
             .as_ref()
-            .filter(|_| client.is_on_lan && !client.is_tls)
+            .filter(|_| visitor.is_on_lan && !visitor.is_tls)
     };
-    let Some(backends) = site.backends(&name, client.is_on_lan).or_else(fallback) else {
+    let Some(backends) = site.backends(&name, visitor.is_on_lan).or_else(fallback) else {
         // The same for a route that is out of the client's reach, which must not reveal itself.
         return text(
             StatusCode::NOT_FOUND,
             format!("No service has the route {name}.\n"),
         );
     };
-    if !client.is_tls && !client.is_on_lan && site.certificates.of(&name).is_some() {
+    if !visitor.is_tls && !visitor.is_on_lan && site.certificates.of(&name).is_some() {
         return to_https(&name, &head);
     }
-    let relayed = relay(backends, client, &authority, head, body).await;
-    relayed.unwrap_or_else(|failure| explain(&failure, &name))
+    let open_paths = site.guarded.get(&name);
+    if open_paths.is_some_and(|open| !site.sign_in.admits(&name, open, visitor, &mut head)) {
+        return Box::pin(site.sign_in.answer(&name, visitor, &head, body)).await;
+    }
+    let relayed = relay(backends, (client, visitor), &authority, head, body).await;
+    let mut response = relayed.unwrap_or_else(|failure| explain(&failure, &name));
+    if open_paths.is_some() {
+        // A tunnel's cache must not pass the response on to clients that have not signed in.
+        response
+            .headers_mut()
+            .append(header::CACHE_CONTROL, HeaderValue::from_static("private"));
+    }
+    response
 }
 
 async fn relay(
     backends: &Backends,
-    client: &Arc<Client>,
+    (client, visitor): (&Arc<Client>, Visitor),
     authority: &Authority,
     mut head: Parts,
     body: Incoming,
 ) -> Result<Response<Reply>, Failure> {
-    let seat = backends.admit(&client.ticket, client.is_on_lan)?;
-    let asks_upgrade = headers::for_backend(&mut head.headers, authority, &client.address, client.is_tls);
+    let seat = backends.admit(&client.ticket, visitor)?;
+    let asks_upgrade = headers::for_backend(&mut head.headers, authority, visitor);
     let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| asks_upgrade);
     let mut response = backends
         .send(&head, Offer::new(body, client.progress.clone()))
@@ -154,7 +175,7 @@ fn explain(failure: &Failure, name: &str) -> Response<Reply> {
     }
 }
 
-fn text(status: StatusCode, text: impl Into<bytes::Bytes>) -> Response<Reply> {
+pub fn text(status: StatusCode, text: impl Into<bytes::Bytes>) -> Response<Reply> {
     let mut response = Response::new(Reply::Text(Some(text.into())));
     *response.status_mut() = status;
     for (name, value) in [

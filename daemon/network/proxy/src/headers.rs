@@ -1,12 +1,13 @@
 //! Rewrites headers between a client's connection and a backend's. Pure.
 
+use crate::visitor::Visitor;
 use http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use http::request::Parts;
 use http::uri::Authority;
 
-const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
+pub const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const X_FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
-const X_FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+pub const X_FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 const X_REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 
 /// The host and port that a request asks for; `None` if that is missing, invalid or ambiguous.
@@ -20,13 +21,8 @@ pub fn authority(head: &Parts) -> Option<Authority> {
     (!named.as_str().contains('@')).then_some(named)
 }
 
-/// Makes a client's headers those for the backend. `client` is the client's address. Returns true if it asks for an upgrade that may pass.
-pub fn for_backend(
-    headers: &mut HeaderMap,
-    authority: &Authority,
-    client: &HeaderValue,
-    is_tls: bool,
-) -> bool {
+/// Makes a client's headers those for the backend. Returns true if it asks for an upgrade that may pass.
+pub fn for_backend(headers: &mut HeaderMap, authority: &Authority, visitor: Visitor) -> bool {
     let protocol = upgrade(headers);
     let is_chunked = headers.contains_key(header::TRANSFER_ENCODING);
     remove_hop_by_hop(headers);
@@ -42,10 +38,11 @@ pub fn for_backend(
         headers.insert(header::HOST, host.clone());
         headers.insert(X_FORWARDED_HOST, host);
     }
-    let scheme = if is_tls { "https" } else { "http" };
-    headers.insert(X_FORWARDED_PROTO, HeaderValue::from_static(scheme));
-    headers.insert(X_FORWARDED_FOR, client.clone());
-    headers.insert(X_REAL_IP, client.clone());
+    headers.insert(X_FORWARDED_PROTO, HeaderValue::from_static(visitor.scheme()));
+    if let Ok(address) = HeaderValue::try_from(visitor.address.to_string()) {
+        headers.insert(X_FORWARDED_FOR, address.clone());
+        headers.insert(X_REAL_IP, address);
+    }
     protocol.is_some()
 }
 
@@ -174,9 +171,13 @@ mod tests {
         let mut headers = head("/", &sent).headers;
         let (host, client) = (
             Authority::from_static("a.local"),
-            HeaderValue::from_static("10.0.0.7"),
+            Visitor {
+                address: [10, 0, 0, 7].into(),
+                is_on_lan: true,
+                is_tls: true,
+            },
         );
-        assert!(!for_backend(&mut headers, &host, &client, true));
+        assert!(!for_backend(&mut headers, &host, client));
         let expected = [
             ("cookie", "a=1; b=2"),
             ("host", "a.local"),

@@ -20,9 +20,11 @@ mod listener;
 mod log;
 mod process;
 mod progress;
+mod sign_in;
 mod site;
 mod supervisor;
 mod table;
+mod visitor;
 
 pub use process::run;
 pub use supervisor::Supervisor;

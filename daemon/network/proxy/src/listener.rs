@@ -7,8 +7,8 @@ use crate::linger::Lingering;
 use crate::process::RETRY_DELAY;
 use crate::site::Site;
 use crate::table::Update;
+use crate::visitor::Visitor;
 use admission::{Limits, Pool, Source, is_on_lan};
-use http::HeaderValue;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -148,9 +148,13 @@ impl Shared {
                 continue;
             };
             let client = Arc::new(client);
-            let tls = tls
-                .as_ref()
-                .map(|tls| if client.is_on_lan { &tls.lan } else { &tls.internet });
+            let tls = tls.as_ref().map(|tls| {
+                if client.peer.is_on_lan {
+                    &tls.lan
+                } else {
+                    &tls.internet
+                }
+            });
             let serving = self.clone().serve(stream, client.clone(), tls.cloned());
             tokio::spawn(async move {
                 tokio::select! {
@@ -158,7 +162,7 @@ impl Shared {
                     _ = serving => {}
                     () = client.ticket.ended() => {}
                     // A television on the LAN may pause a film for hours.
-                    () = client.progress.stalled(), if !client.is_on_lan => {}
+                    () = client.progress.stalled(), if !client.peer.is_on_lan => {}
                 }
             });
         }
@@ -166,22 +170,24 @@ impl Shared {
 
     fn admit(&self, stream: &TcpStream, peer: SocketAddr, is_tls: bool) -> Option<Client> {
         let address = peer.ip().to_canonical();
-        let is_on_lan = is_on_lan(address);
+        let is_on_lan = is_on_lan(address) && !self.site().proxies.named.contains(address);
         let pool = match is_on_lan {
             true => &self.lan,
             false if self.site().is_public() => &self.internet,
             false => return None,
         };
-        let ticket = pool
-            .admit(Source::new(address, stream.local_addr().ok()?.ip()))
-            .ok()?;
+        let local = stream.local_addr().ok()?.ip();
+        let ticket = pool.admit(Source::new(address, local)).ok()?;
         stream.set_nodelay(true).ok()?;
         let keepalive = TcpKeepalive::new().with_time(KEEPALIVE);
         SockRef::from(stream).set_tcp_keepalive(&keepalive).ok()?;
         Some(Client {
-            address: HeaderValue::try_from(address.to_string()).ok()?,
-            is_on_lan,
-            is_tls,
+            peer: Visitor {
+                address,
+                is_on_lan,
+                is_tls,
+            },
+            is_own_board: local.to_canonical().is_loopback(),
             ticket,
             progress: Arc::default(),
             may_be_uploading: AtomicBool::new(false),

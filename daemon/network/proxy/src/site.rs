@@ -2,8 +2,9 @@
 
 use crate::backends::{Backend, Backends};
 use crate::certificates::Certificates;
+use crate::sign_in::SignIn;
 use crate::table::Update;
-use model::route::Reach;
+use model::route::{Reach, TrustedProxies};
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,6 +13,10 @@ use std::sync::Arc;
 #[derive(Default)]
 pub struct Site {
     pub hosts: HashMap<String, (Reach, Backends)>,
+    /// The names with a sign-in, each with the paths that are exempt.
+    pub guarded: HashMap<String, Vec<String>>,
+    pub sign_in: SignIn,
+    pub proxies: TrustedProxies,
     pub fallback: Option<Backends>,
     pub certificates: Arc<Certificates>,
     pub challenges: Arc<BTreeMap<String, String>>,
@@ -29,10 +34,11 @@ impl Site {
                 .or_insert_with(|| Backend::new(address))
                 .clone()
         };
-        let mut hosts = HashMap::new();
+        let (mut hosts, mut guarded) = (HashMap::new(), HashMap::new());
         for (name, host) in update.hosts {
             let before = self.hosts.get(&name).map(|(_, backends)| backends);
             let backends = Backends::new(host.backends.into_iter().map(&mut backend).collect(), before);
+            guarded.extend(host.sign_in.map(|paths| (name.clone(), paths)));
             hosts.insert(name, (host.reach, backends));
         }
         let fallback = update
@@ -47,6 +53,9 @@ impl Site {
         };
         let site = Self {
             hosts,
+            guarded,
+            sign_in: self.sign_in.updated(update.password),
+            proxies: update.proxies,
             fallback,
             certificates,
             challenges,

@@ -1,8 +1,8 @@
 //! What the daemon tells the proxy, derived from the board's network map. Pure.
 
-use model::ServiceId;
 use model::network_map::NetworkMap;
-use model::route::{Https, ProxyPorts, Reach};
+use model::route::{Https, ProxyPorts, Reach, TrustedProxies};
+use model::{Hidden, ServiceId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -14,6 +14,8 @@ pub struct Table {
     /// The server for plain HTTP to all other names: the daemon's redirect to the web page.
     pub(crate) fallback: Option<SocketAddr>,
     pub(crate) https: Https,
+    pub(crate) proxies: TrustedProxies,
+    pub(crate) password: Option<Hidden<String>>,
 }
 
 /// The tasks behind one name.
@@ -21,6 +23,8 @@ pub struct Table {
 pub(crate) struct Host {
     pub reach: Reach,
     pub backends: BTreeSet<SocketAddr>,
+    /// Present if clients must sign in first: the paths that are exempt.
+    pub sign_in: Option<Vec<String>>,
 }
 
 /// A request to the proxy. Certificates are only sent when they have changed.
@@ -29,6 +33,8 @@ pub(crate) struct Update {
     pub hosts: BTreeMap<String, Host>,
     pub fallback: Option<SocketAddr>,
     pub https: Option<Https>,
+    pub proxies: TrustedProxies,
+    pub password: Option<Hidden<String>>,
 }
 
 /// The proxy's answer, once new requests follow the update.
@@ -63,9 +69,15 @@ impl Table {
             let host = hosts.entry(route.name.clone()).or_insert(Host {
                 reach: route.reach,
                 backends: BTreeSet::new(),
+                sign_in: None,
             });
             // Standalone containers may share a name. None of them is exposed further than its own label says.
             host.reach = host.reach.min(route.reach);
+            if let Some(paths) = &route.sign_in {
+                host.sign_in
+                    .get_or_insert_with(|| paths.clone())
+                    .retain(|path| paths.contains(path));
+            }
             let addresses = healthy.get(&route.service).into_iter().flatten();
             host.backends
                 .extend(addresses.map(|address| SocketAddr::from((*address, route.port))));
@@ -74,6 +86,8 @@ impl Table {
             hosts,
             fallback: fallback.map(|port| (Ipv4Addr::LOCALHOST, port).into()),
             https: routing.https.clone(),
+            proxies: routing.proxies.clone(),
+            password: routing.password.clone(),
         }
     }
 
@@ -84,6 +98,8 @@ impl Table {
             hosts: self.hosts.clone(),
             fallback: self.fallback,
             https: (!is_known).then(|| self.https.clone()),
+            proxies: self.proxies.clone(),
+            password: self.password.clone(),
         }
     }
 }
@@ -115,6 +131,7 @@ mod tests {
             service: service.into(),
             port,
             reach,
+            sign_in: (service == "a").then(Vec::new),
         };
         let network = |ingress, endpoints| Overlay {
             ingress,
@@ -138,7 +155,7 @@ mod tests {
         let host = &table.hosts["photos.local"];
         let backends: Vec<String> = host.backends.iter().map(ToString::to_string).collect();
         assert_eq!(backends, ["10.0.0.1:80", "10.0.0.3:81"]);
-        assert_eq!(host.reach, Reach::Lan);
+        assert_eq!((host.reach, host.sign_in.is_some()), (Reach::Lan, true));
         assert!(table.update(None).https.is_some() && table.update(Some(&table)).https.is_none());
     }
 }

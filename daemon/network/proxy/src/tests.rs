@@ -23,12 +23,21 @@ const OK: &str = "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 2\r\n\
 fn update(hosts: &[(&str, &[SocketAddr])], https: Https) -> Update {
     let host = |(name, backends): &(&str, &[SocketAddr])| {
         let (reach, backends) = (Reach::Lan, backends.iter().copied().collect());
-        ((*name).to_owned(), Host { reach, backends })
+        (
+            (*name).to_owned(),
+            Host {
+                reach,
+                backends,
+                sign_in: None,
+            },
+        )
     };
     Update {
         hosts: hosts.iter().map(host).collect(),
         fallback: None,
         https: Some(https),
+        proxies: Default::default(),
+        password: None,
     }
 }
 
@@ -409,4 +418,101 @@ async fn screens_of_cancelled_requests_leave_a_download_alone() {
     read_until(&mut stream, "is it on").await;
     write(&mut task, "HTTP/1.1 200 OK\r\ncontent-length: 8\r\n\r\nthe film").await;
     read_until(&mut stream, "the film").await;
+}
+
+/// A proxy whose route `a.local` is private, and whose route `b.local` is public and has a sign-in, except below `/api`.
+fn guarded(backend: SocketAddr, named: &str) -> Listeners {
+    let mut update = update(
+        &[("a.local", &[backend]), ("b.local", &[backend])],
+        Https::default(),
+    );
+    let public = update.hosts.get_mut("b.local").unwrap();
+    (public.reach, public.sign_in) = (Reach::Internet, Some(vec!["/api".to_owned()]));
+    update.password = Some(Hidden::new(
+        model::password::record(&Hidden::new("open sesame".to_owned())).unwrap(),
+    ));
+    update.proxies.named = named.parse().unwrap();
+    let proxy = Listeners::open().unwrap();
+    proxy.update(update);
+    proxy
+}
+
+async fn post_password(proxy: &Listeners, path: &str, password: &str) -> String {
+    let (form, head) = (
+        format!("password={password}"),
+        format!("POST /.bramble/sign-in{path} HTTP/1.1\r\nhost: b.local"),
+    );
+    let mut client = ask(
+        proxy,
+        &format!("{head}\r\ncontent-length: {}\r\n\r\n{form}", form.len()),
+    )
+    .await;
+    read_until(&mut client, "\r\n\r\n").await
+}
+
+#[tokio::test]
+async fn a_guarded_route_passes_only_sessions_and_open_paths() {
+    let (listener, address) = backend().await;
+    let proxy = guarded(address, "");
+    let mut client = get(&proxy, "b.local", "/setup?a='b'&c").await;
+    assert_eq!(status(&mut client).await, "401");
+    read_until(&mut client, "action=\"/.bramble/sign-in/setup?a='b'&amp;c\"").await;
+    assert!(
+        post_password(&proxy, "/", "guess")
+            .await
+            .starts_with("HTTP/1.1 401")
+    );
+    let welcome = post_password(&proxy, "//evil.example/x", "open+sesame").await;
+    assert!(welcome.contains("location: /evil.example/x\r\n"), "{welcome}");
+    let cookie = welcome
+        .split("set-cookie: ")
+        .nth(1)
+        .unwrap()
+        .split(';')
+        .next()
+        .unwrap();
+
+    let mut client = ask(
+        &proxy,
+        &format!("GET /setup HTTP/1.1\r\nhost: b.local\r\ncookie: own=1; {cookie}\r\n\r\n"),
+    )
+    .await;
+    let (mut task, head) = next(&listener).await;
+    assert!(
+        head.starts_with("GET /setup ") && head.contains("cookie: own=1\r\n"),
+        "{head}"
+    );
+    write(&mut task, OK).await;
+    read_until(&mut client, "cache-control: private").await;
+    let _client = get(&proxy, "b.local", "/api/ping").await;
+    assert!(next(&listener).await.1.starts_with("GET /api/ping "));
+}
+
+#[tokio::test]
+async fn a_trusted_proxys_clients_are_the_internet() {
+    let (listener, address) = backend().await;
+    let proxy = guarded(address, "127.0.0.1");
+    let request = |target: &str, scheme: &str| {
+        let (host, path) = target.split_at("a.local".len());
+        format!(
+            "GET {path} HTTP/1.1\r\nhost: {host}\r\nx-forwarded-for: 10.0.0.1, 203.0.113.9\r\nx-forwarded-proto: {scheme}\r\n\r\n"
+        )
+    };
+    for (target, scheme, code) in [
+        ("a.local/", "https", "404"),
+        ("b.local/", "https", "401"),
+        ("b.local/", "http", "403"),
+    ] {
+        assert_eq!(
+            status(&mut ask(&proxy, &request(target, scheme)).await).await,
+            code,
+            "{scheme}://{target}"
+        );
+    }
+    let _client = ask(&proxy, &request("b.local/api", "https")).await;
+    let head = next(&listener).await.1;
+    assert!(
+        head.contains("x-forwarded-for: 203.0.113.9\r\n") && head.contains("x-forwarded-proto: https\r\n"),
+        "{head}"
+    );
 }

@@ -9,6 +9,12 @@ use super::LabelOptions;
 
 /// The label that names a service's routes.
 pub const ROUTE_LABEL: &str = "bramble.route";
+/// The label that puts a sign-in before a service's routes.
+pub const SIGN_IN_LABEL: &str = "bramble.sign_in";
+/// The label of a service that passes requests from the internet on to routes.
+pub const TUNNEL_LABEL: &str = "bramble.tunnel";
+/// The maximum number of paths without a sign-in.
+const MAX_PATHS: usize = 32;
 /// The maximum number of names of a service.
 const MAX_NAMES: usize = 16;
 
@@ -32,8 +38,14 @@ pub fn routes_of(service: &Service) -> Vec<Route> {
         service: service.id.clone(),
         port: wanted.port.unwrap_or_else(|| default_port(&service.spec)),
         reach: options.reach,
+        sign_in: options.sign_in.then(|| options.open_paths.clone()),
     };
     options.routes.iter().cloned().map(route).collect()
+}
+
+/// True of a service that passes requests from the internet on to routes.
+pub fn is_tunnel(service: &Service) -> bool {
+    service.spec.labels.contains_key(TUNNEL_LABEL) && LabelOptions::checked(&service.spec.labels).is_tunnel
 }
 
 /// True if tasks with these service labels and ports need an address in the ingress network, where boards reach them.
@@ -107,6 +119,29 @@ fn full_name(text: &str) -> Result<String, String> {
         None if !name.contains('.') => Ok(format!("{name}.local")),
         _ => Ok(name),
     }
+}
+
+/// `/api, /share/`. The paths lose their last slash.
+pub(super) fn paths(text: &str) -> Result<Vec<String>, String> {
+    let path = |entry: &str| {
+        let path = entry.trim_end_matches('/');
+        let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/-_.~".contains(letter);
+        match path.starts_with('/') && path.len() <= 200 && path.chars().all(is_plain) {
+            true => Ok(path.to_owned()),
+            false => Err(format!(
+                "invalid path {entry}: expected one such as /api, without wildcards"
+            )),
+        }
+    };
+    let entries: Vec<&str> = text
+        .split(',')
+        .map(str::trim)
+        .filter(|entry| !entry.is_empty())
+        .collect();
+    if entries.len() > MAX_PATHS {
+        return Err(format!("more than {MAX_PATHS} paths"));
+    }
+    entries.into_iter().map(path).collect()
 }
 
 /// `lan`, `internet`

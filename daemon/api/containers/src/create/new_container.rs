@@ -140,7 +140,15 @@ fn container_spec(asked: CreateRequest, of_host: ContainerSpec, host_mounts: Vec
 
 /// Labels of the service. A container's own labels may only choose its board and its routes.
 fn service_labels(mut labels: Labels, of_container: Option<&Labels>) -> Labels {
-    let options = ["bramble.strategy", spec::ROUTE_LABEL, "bramble.reach"].into_iter();
+    let options = [
+        "bramble.strategy",
+        spec::ROUTE_LABEL,
+        "bramble.reach",
+        spec::SIGN_IN_LABEL,
+        "bramble.sign_in.except",
+        spec::TUNNEL_LABEL,
+    ]
+    .into_iter();
     let options = options.filter_map(|label| of_container?.get_key_value(label));
     labels.extend(options.map(|(label, value)| (label.clone(), value.clone())));
     labels

@@ -13,6 +13,8 @@ pub enum Checkup {
     Clock,
     /// A list of [`model::PathTrial`].
     Paths,
+    /// A [`model::LineCheckup`], with the addresses of this name.
+    Line(Option<String>),
     /// Asks the registry of this image for its digest. The reply is empty.
     Image(String),
 }

@@ -47,6 +47,9 @@ pub trait Backend:
     fn discovery(&self) -> Vec<DiscoverySource>;
     /// The floating address as this board sees it.
     fn floating_address(&self) -> model::FloatingStatus;
+
+    /// On a manager, the devices' contacts with the holder of the floating address; empty if that board does not answer.
+    async fn device_contacts(&self) -> model::remote::Contacts;
     /// Refuses a floating address that is in use, or in no subnet of this board.
     async fn check_floating_address(&self, address: std::net::Ipv4Addr) -> Result<(), Error>;
     /// What a takeover by this board would do now.

@@ -151,9 +151,11 @@ async fn checkup(State(state): State<ApiState>, query: Query) -> Result<Json<Val
         ("hardware", _) => Checkup::Hardware,
         ("clock", _) => Checkup::Clock,
         ("paths", _) => Checkup::Paths,
+        ("line", name) => Checkup::Line(name.map(str::to_owned)),
         ("image", Some(name)) => Checkup::Image(name.to_owned()),
         (part, _) => {
-            let text = format!("invalid part {part:?}: must be hardware, clock, paths, or image with a name");
+            let text =
+                format!("invalid part {part:?}: must be hardware, clock, paths, line, or image with a name");
             return Err(Error::Invalid(text).into());
         }
     };

@@ -105,6 +105,9 @@ impl Backend for MockBackend {
             ..BoardReport::default()
         }
     }
+    async fn device_contacts(&self) -> model::remote::Contacts {
+        Default::default()
+    }
     fn floating_address(&self) -> model::FloatingStatus {
         model::FloatingStatus::default()
     }

@@ -224,6 +224,25 @@ const NETWORK: &[Entry] = &[
         ..files!("adguard-home")
     },
     Entry {
+        title: "Tailscale",
+        summary: "Your apps from anywhere, without a forwarded port",
+        words: "vpn remote outside carrier nat",
+        docs: "https://tailscale.com/kb/1282/docker",
+        steps: "In Tailscale's admin console, approve the route to ${FLOATING_ADDRESS} of the machine bramble, and disable its key expiry.\n\
+            Have the cluster answer names: bramble swarm settings dns_upstream=YOUR-ROUTERS-ADDRESS.\n\
+            In the console's DNS settings, add the name server ${FLOATING_ADDRESS} for the domain internal. Then photos.local is also photos.internal.",
+        ..files!("tailscale")
+    },
+    Entry {
+        title: "Cloudflare Tunnel",
+        summary: "Chosen apps on the internet, without a forwarded port",
+        words: "cloudflared remote outside carrier nat",
+        docs: "https://developers.cloudflare.com/cloudflare-one/connections/connect-networks/",
+        steps: "In Cloudflare's dashboard, give the tunnel a public host name with the service http://localhost:80.\n\
+            Give an app that name as its route, and the label bramble.reach=internet. All other apps stay closed to the tunnel.",
+        ..files!("cloudflare-tunnel")
+    },
+    Entry {
         title: "Uptime Kuma",
         summary: "Tells you when a site or a device is down",
         words: "monitoring status ping",

@@ -83,6 +83,17 @@ pub enum Kind {
     Password,
     /// A secret that only the app's services need.
     Generated,
+    /// A token that the owner gets from the makers of a service.
+    Token,
+    /// The floating address.
+    FloatingAddress,
+}
+
+impl Kind {
+    /// True if only the owner can know the answer.
+    pub fn needs_answer(self) -> bool {
+        matches!(self, Self::Token | Self::FloatingAddress)
+    }
 }
 
 /// A ready app with its answers.
@@ -206,6 +217,13 @@ impl Ready {
                 None,
             ),
             ("SECRET_KEY", Kind::Generated, "Secret key", None),
+            ("TOKEN", Kind::Token, "Token from your account", None),
+            (
+                "FLOATING_ADDRESS",
+                Kind::FloatingAddress,
+                "The cluster's floating address",
+                None,
+            ),
         ];
         let asked = questions
             .into_iter()
@@ -215,7 +233,7 @@ impl Ready {
             kind,
             label: label.to_owned(),
             default: default.map(str::to_owned),
-            optional: default.is_none(),
+            optional: default.is_none() && !kind.needs_answer(),
         };
         let reserved = entry.file.split("memory: ").skip(1);
         Self {
@@ -307,15 +325,14 @@ impl Ready {
                 .map_or("", |answer| if is_secret { answer } else { answer.trim() });
             let value = match previous.and_then(|previous| previous.variables.get(&field.name)) {
                 _ if !answer.is_empty() => {
-                    let refusal = field
-                        .refusal(answer)
-                        .map(|text| Problem::error(None, format!("{}: {text}.", field.label)));
-                    problems.extend(
-                        refusal.map(|problem| problem.of(problem::Field::Variable(field.name.clone()))),
-                    );
+                    problems.extend(field.refusal(answer).map(|text| field.problem(text)));
                     field.value(answer)
                 }
                 Some(value) => value.clone(),
+                None if field.kind.needs_answer() => {
+                    problems.push(field.problem("the app needs an answer"));
+                    continue;
+                }
                 None if field.kind == Kind::Password => {
                     let password = generate(16);
                     filled.passwords.push((field.label.clone(), password.clone()));
@@ -341,9 +358,14 @@ impl Ready {
 }
 
 impl Field {
+    fn problem(&self, text: &str) -> Problem {
+        Problem::error(None, format!("{}: {text}.", self.label))
+            .of(problem::Field::Variable(self.name.clone()))
+    }
+
     fn value(&self, answer: &str) -> Value {
         match self.kind {
-            Kind::Password | Kind::Generated => Value::Secret(Hidden::new(answer.to_owned())),
+            Kind::Password | Kind::Generated | Kind::Token => Value::Secret(Hidden::new(answer.to_owned())),
             // As in routes, a single word is a name below `.local`.
             Kind::Address if !answer.contains('.') => {
                 Value::Plain(format!("{}.local", answer.to_lowercase()))
@@ -379,6 +401,14 @@ impl Field {
                 "use a path below /dev/serial/by-id without a colon",
             ),
             Kind::Text => (has_only(".-_"), "use only letters, digits, . - and _"),
+            Kind::Token => (
+                has_only("-_=+/."),
+                "paste only the token, without the command around it",
+            ),
+            Kind::FloatingAddress => (
+                answer.parse::<std::net::Ipv4Addr>().is_ok(),
+                "use the address that bramble address shows",
+            ),
             Kind::Switch => (matches!(answer, "true" | "false"), "use true or false"),
             Kind::Password | Kind::Generated => (
                 answer.chars().count() >= MIN_PASSWORD && !answer.contains(char::is_control),
@@ -395,8 +425,9 @@ mod tests {
     use std::collections::BTreeSet;
 
     /// The images whose tag may lead to another major version, each with the tags that its makers publish.
-    const FLOATING: [(&str, &str); 14] = [
+    const FLOATING: [(&str, &str); 16] = [
         ("adguard/adguardhome:latest", "only whole versions"),
+        ("cloudflare/cloudflared:latest", "only dates"),
         ("deluan/navidrome:latest", "only whole versions"),
         ("ghcr.io/advplyr/audiobookshelf:latest", "only whole versions"),
         ("ghcr.io/home-assistant/home-assistant:stable", "only dates"),
@@ -415,6 +446,10 @@ mod tests {
         ("photoprism/photoprism:latest", "only dates"),
         ("pihole/pihole:latest", "only dates"),
         ("sissbruecker/linkding:latest", "only whole versions"),
+        (
+            "tailscale/tailscale:stable",
+            "only minor versions, whose updates end without notice",
+        ),
         ("vaultwarden/server:latest", "only whole versions"),
     ];
 
@@ -505,6 +540,22 @@ mod tests {
             fields,
             wrong.map(|(name, _)| problem::Field::Variable(name.to_owned()))
         );
+    }
+
+    #[test]
+    fn a_token_is_required_and_kept_as_a_secret() {
+        let app = find("cloudflare-tunnel").unwrap();
+        assert!(app.fill(&answers(&[]), None).is_err());
+        assert!(
+            app.fill(&answers(&[("TOKEN", "cloudflared service install eyJh")]), None)
+                .is_err()
+        );
+        let first = app.fill(&answers(&[("TOKEN", " eyJh== ")]), None).unwrap().source;
+        assert_eq!(
+            first.variables["TOKEN"],
+            Value::Secret(Hidden::new("eyJh==".to_owned()))
+        );
+        assert_eq!(app.fill(&answers(&[]), Some(&first)).unwrap().source, first);
     }
 
     #[test]

@@ -274,6 +274,7 @@ pub(super) fn ready(app: &Ready) -> Vec<String> {
             let otherwise = match field.kind {
                 ready::Kind::Board => "(any with room)",
                 ready::Kind::Stick => "(none; see ls /dev/serial/by-id)",
+                kind if kind.needs_answer() => "(required)",
                 _ => "(generated)",
             };
             [

@@ -8,6 +8,7 @@
 mod boards;
 mod cleanup;
 mod findings;
+mod outside;
 mod report;
 mod service;
 mod task;
@@ -32,7 +33,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   bramble doctor                                    try everything, and write bramble-doctor.txt
   bramble doctor --image registry.lan:5000/app:1    try the way to your own registry
-  bramble doctor --offline                          ask no registry
+  bramble doctor --offline                          ask no server on the internet
 
 Each board keeps its cores busy for 5 seconds, writes 17 MB to its card, and runs a small service.
 Your services keep running. The doctor removes what it has created, also after Ctrl-C.
@@ -44,7 +45,7 @@ pub struct Doctor {
     /// Image whose registry each board asks; nothing is pulled.
     #[arg(long, value_name = "NAME", default_value = "busybox")]
     image: String,
-    /// Ask no registry.
+    /// Ask no registry, and no other server on the internet.
     #[arg(long, conflicts_with = "image")]
     offline: bool,
     /// File for the report.
@@ -107,6 +108,8 @@ impl Run {
             let registry = Box::pin(boards::try_registry(api_client, boards, image));
             findings.extend(step(signals, "asking the registry", registry).await?);
         }
+        let line = Box::pin(outside::try_line(api_client, image.is_none()));
+        findings.extend(step(signals, "trying the way from the internet", line).await?);
         // Last, so that they include what the load has caused.
         let conditions = Box::pin(boards::read_conditions(api_client, boards));
         findings.extend(step(signals, "reading the conditions", conditions).await?);

@@ -5,6 +5,7 @@ mod app;
 pub(crate) mod backups;
 mod board;
 pub(crate) mod compose;
+mod devices;
 mod new_board;
 mod operation;
 mod service;
@@ -79,6 +80,7 @@ pub(crate) async fn act(context: &Context, target: &str, form: &Fields) -> Resul
         ["act", "disks", id] => Box::pin(storage::on_disk(context, id, form)).await,
         ["act", "backups"] => Box::pin(backups::act(context, form)).await,
         ["act", "alerts"] => Box::pin(alerts::act(context, form)).await,
+        ["act", "devices"] => Box::pin(devices::act(context, form)).await,
         ["act", "secrets"] => Box::pin(settings::on_secrets(context, form)).await,
         ["act", "https"] => Box::pin(settings::on_https(context, form)).await,
         ["act", "contexts"] => Box::pin(settings::on_contexts(context, form)).await,

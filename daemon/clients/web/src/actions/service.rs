@@ -11,7 +11,7 @@ use client::ApiClient;
 use client::Object;
 use model::errdefs::Error;
 use model::{Service, ServiceSpec, UPDATE_LABEL};
-use spec::ROUTE_LABEL;
+use spec::{ROUTE_LABEL, SIGN_IN_LABEL};
 
 /// A change of a service's specification.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +37,10 @@ impl SpecChange {
                 ))
             }
             "route" => Ok(Self::Label(ROUTE_LABEL, form.optional("value"))),
+            "sign-in" => Ok(Self::Label(
+                SIGN_IN_LABEL,
+                form.is_set("value").then(|| "true".to_owned()),
+            )),
             "updates" => Ok(Self::Label(UPDATE_LABEL, form.optional("value"))),
             _ => Err(form.unknown().into()),
         }

@@ -2,11 +2,11 @@
 
 use super::forms::{Target, input, select};
 use super::parts::{fold, section};
-use crate::password::MIN_LENGTH;
 use crate::view::View;
 use maud::{Markup, html};
 use model::Grant;
 use model::api;
+use model::password::MIN_LENGTH;
 
 const ROLES: [(&str, &str); 3] = [
     ("admin", "admin: full access"),

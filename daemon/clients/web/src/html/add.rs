@@ -178,6 +178,21 @@ fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<
             .kind("password")
             .hint("At least 8 characters. Leave it empty to get one.")
             .render(),
+        Kind::Token if previous.is_some() => text
+            .kind("password")
+            .hint("Leave it empty to keep the token.")
+            .render(),
+        Kind::Token => text.kind("password").required().render(),
+        Kind::FloatingAddress => {
+            let current = view
+                .state
+                .floating
+                .as_ref()
+                .and_then(|status| Some(status.address?.to_string()));
+            text.value(current.as_deref().unwrap_or(value))
+                .required()
+                .render()
+        }
         Kind::Stick => {
             let plugged = view.state.nodes.iter().flat_map(|node| {
                 let devices = node

@@ -89,6 +89,7 @@ fn route(view: &View<'_>, route: &RouteStatus) -> Markup {
                 p.quiet {
                     (route.service) ", port " (route.port)
                     @if !route.reach.is_lan() { " · open to the internet" }
+                    @if route.sign_in { " · asks for a sign-in" }
                     @if let Some(issuer) = &certificate.issuer { " · certified by " (issuer) }
                 }
                 (parts::state(level, &text))

@@ -1,7 +1,7 @@
 //! A service or container of an app: its state, and its settings.
 
 use super::apps::usage;
-use super::forms::{Target, input, select};
+use super::forms::{Target, check_box, input, select};
 use super::parts::{self, fact, fold, joined, note_class};
 use crate::app::{App, Member, Object};
 use crate::cluster::Container;
@@ -242,6 +242,9 @@ fn service_settings(service: &Service, target: Target<'_>) -> Markup {
             (target.line(&id("scale"), &input("Replicas", "value").kind("number").value(&replicas.to_string()).required(), ("scale", "Set")))
         }
         (target.line(&id("route"), &route, ("route", "Save")))
+        @if !label(spec::ROUTE_LABEL).is_empty() {
+            (target.line(&id("sign-in"), &check_box("Ask for the password for apps at this address", "value", label(spec::SIGN_IN_LABEL) == "true"), ("sign-in", "Save")))
+        }
         // One line cannot hold a value with line breaks.
         @if !variables.iter().any(|variable| variable.contains(['\n', '\r'])) {
             (target.line(&id("environment"), &environment, ("environment", "Save")))

@@ -10,6 +10,7 @@ mod apps;
 mod backups;
 mod boards;
 mod conditions;
+pub(crate) mod devices;
 mod difference;
 pub(crate) mod file;
 mod forms;
@@ -175,18 +176,20 @@ fn settings(view: &View<'_>, tab: &str) -> Option<Markup> {
         "addresses" => addresses::tab(view),
         "alerts" => alerts::tab(view),
         "secrets" => secrets::tab(view),
+        "devices" if view.is_admin() => devices::tab(view),
         "access" if view.is_admin() => access::tab(view),
         _ => return None,
     };
     let tabs = [
         ("addresses", "Addresses"),
+        ("devices", "Devices"),
         ("alerts", "Alerts"),
         ("secrets", "Secrets"),
         ("access", "Access"),
     ];
     let tabs = tabs
         .into_iter()
-        .filter(|(name, _)| *name != "access" || view.is_admin());
+        .filter(|(name, _)| !["access", "devices"].contains(name) || view.is_admin());
     Some(html! {
         (parts::head("Settings", None, html! {}))
         (parts::tabs("Settings", &["settings"], &tabs.collect::<Vec<_>>(), tab))

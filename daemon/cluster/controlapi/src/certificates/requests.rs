@@ -4,7 +4,7 @@ use super::{edit_certificate, edit_settings, reset_backoff, wanted};
 use crate::releases;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use model::errdefs::Error;
-use model::https::{AcmeSettings, Certificate, DnsProvider, DnsSettings, is_within};
+use model::https::{AcmeSettings, Certificate, DnsProvider, DnsSettings, is_host_name, is_within};
 use model::{Hidden, Timestamp};
 use state::{Format, Transaction, View};
 
@@ -116,12 +116,6 @@ fn is_url(text: &str, scheme: &str) -> bool {
     let rest = text.strip_prefix(scheme);
     is_word(text)
         && rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && !rest.contains('@'))
-}
-
-fn is_host_name(text: &str) -> bool {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-    let is_label = |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(is_allowed);
-    text.len() <= 230 && text.split('.').all(is_label)
 }
 
 fn require(is_met: bool, problem: &str) -> Result<(), Error> {

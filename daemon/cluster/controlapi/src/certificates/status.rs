@@ -1,6 +1,7 @@
 //! What users see of routes and certificates. It has no secrets.
 
 use super::{by_preference, schedule, wanted};
+use crate::remote::{NamedRoute, all_routes};
 use model::Timestamp;
 use model::https::{AuthorityStatus, CertificateStatus, HttpsStatus, KeyedCertificate, RouteStatus, Source};
 use model::route::covers;
@@ -18,18 +19,20 @@ pub(crate) fn status(view: &View, now: Timestamp) -> HttpsStatus {
         };
         certificate(view, name, source, presented, now)
     };
-    let mut routes = Vec::new();
-    for service in view.services() {
-        routes.extend(spec::routes_of(service).into_iter().map(|route| RouteStatus {
-            certificate: of_name(&route.name),
-            name: route.name,
-            service: service.spec.name.clone(),
-            service_id: route.service,
-            port: route.port,
-            reach: route.reach,
-        }));
-    }
-    routes.sort_by(|a, b| a.name.cmp(&b.name));
+    let of_route = |NamedRoute { route, alias_of }| RouteStatus {
+        certificate: of_name(&route.name),
+        name: route.name,
+        service: view
+            .service(&route.service)
+            .map(|service| service.spec.name.clone())
+            .unwrap_or_default(),
+        service_id: route.service,
+        port: route.port,
+        reach: route.reach,
+        sign_in: route.sign_in.is_some(),
+        alias_of,
+    };
+    let routes: Vec<RouteStatus> = all_routes(view).into_iter().map(of_route).collect();
     let is_used = acme.is_some() || routes.iter().any(|route| route.certificate.source.is_some());
     let mut shown = acme.cloned();
     if let Some(dns) = shown.as_mut().and_then(|acme| acme.dns.as_mut()) {

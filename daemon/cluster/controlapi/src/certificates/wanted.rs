@@ -30,8 +30,8 @@ pub(super) fn wildcard(acme: Option<&AcmeSettings>) -> Option<String> {
 /// All certificates that the cluster needs, by name.
 pub(super) fn all(view: &View) -> BTreeMap<String, Source> {
     let acme = acme(view);
-    let routes = view.services().flat_map(|service| spec::routes_of(service));
-    let of_routes = routes.filter_map(|route| for_route(&route.name, acme));
+    let routes = crate::remote::all_routes(view).into_iter();
+    let of_routes = routes.filter_map(|named| for_route(&named.route.name, acme));
     of_routes
         .chain(wildcard(acme).map(|name| (name, Source::Dns01)))
         .collect()

@@ -9,6 +9,7 @@ mod data;
 mod image_updates;
 mod local_volumes;
 mod releases;
+mod remote;
 mod replicated_volumes;
 mod services;
 
@@ -56,6 +57,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     all.extend(backups::conditions(cluster));
     all.extend(releases::condition(cluster));
     all.extend(certificates::conditions(cluster));
+    all.extend(remote::conditions(cluster));
     all.extend(alerts::conditions(cluster));
     // A rehearsal reports on its copy of an app by itself.
     all.retain(|condition| !model::is_of_rehearsal(&condition.subject.name));

@@ -7,6 +7,7 @@
 mod change_tests;
 mod entries;
 mod hubs;
+mod routing;
 mod topology;
 
 pub(super) use topology::Topology;
@@ -65,7 +66,6 @@ impl NodeMap {
             let members = topology.members_for(me, &network.id);
             (network.id.clone(), (network, members))
         };
-        let is_trusted = own.is_some_and(|node| node.is_trusted_by(view.cluster().map(|cluster| &**cluster)));
         Self {
             node: me.clone(),
             key: own.and_then(|node| node.description.wireguard),
@@ -73,10 +73,7 @@ impl NodeMap {
             lans: lans(view, me).map(with_members).collect(),
             ports: topology.ports.clone(),
             board_ports: topology.board_ports.clone(),
-            routing: match is_trusted {
-                true => topology.routing.clone(),
-                false => Arc::new(with_own_keys(&topology.routing, view, me)),
-            },
+            routing: routing::for_node(&topology.routing, view, own.map(|node| &**node)),
         }
     }
 
@@ -191,25 +188,6 @@ impl NodeMap {
             Sight::Gone => None,
         }
     }
-}
-
-/// The routing for an untrusted worker. It gets the keys of the routes whose tasks it runs, as it sees their requests anyway, and no wildcard's.
-fn with_own_keys(routing: &Routing, view: &View, me: &NodeId) -> Routing {
-    let runs = |service: &model::ServiceId| {
-        let mut tasks = view.tasks_of_node(me);
-        tasks.any(|task| task.service_id == *service && !task.status.state.is_final())
-    };
-    let is_own = |name: &String| {
-        routing
-            .routes
-            .iter()
-            .any(|route| route.name == *name && runs(&route.service))
-    };
-    let mut own = routing.clone();
-    own.https
-        .certificates
-        .retain(|certificate| certificate.names.iter().all(is_own));
-    own
 }
 
 /// The entries of `all` that are not the same in `others`.

@@ -8,6 +8,7 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Request};
 use model::https::DnsSettings;
 use serde_json::{Value, json};
+use std::net::Ipv4Addr;
 
 const API: &str = "https://api.cloudflare.com/client/v4";
 
@@ -24,9 +25,7 @@ pub(super) async fn change(
     change: Change,
     record: &Txt,
 ) -> Result<(), Error> {
-    let url = settings.server.as_deref().unwrap_or(API).trim_end_matches('/');
-    let api = Api { web, url, token };
-    let records = format!("/zones/{}/dns_records", api.zone(&settings.domain).await?);
+    let (api, records) = Api::open(web, settings, token).await?;
     let query = format!("{records}?type=TXT&name={}", record.name);
     let listed = api.call(Method::GET, &query, None).await?;
     let has_value =
@@ -46,7 +45,40 @@ pub(super) async fn change(
     }
 }
 
-impl Api<'_> {
+pub(super) async fn set_address(
+    web: &Web,
+    settings: &DnsSettings,
+    token: &str,
+    name: &str,
+    address: Ipv4Addr,
+) -> Result<(), Error> {
+    let (api, records) = Api::open(web, settings, token).await?;
+    let listed = api
+        .call(Method::GET, &format!("{records}?type=A&name={name}"), None)
+        .await?;
+    let body = Some(json!({ "type": "A", "name": name, "content": address, "ttl": TTL }));
+    match listed[0]["id"].as_str() {
+        None => api.call(Method::POST, &records, body).await.map(drop),
+        // The record is the owner's web site, not the home's.
+        Some(_) if listed[0]["proxied"] == true || listed[1].is_object() => Err(Error::new(format!(
+            "{name} is proxied by Cloudflare or has several addresses: choose another public name"
+        ))),
+        Some(id) => api
+            .call(Method::PATCH, &format!("{records}/{id}"), body)
+            .await
+            .map(drop),
+    }
+}
+
+impl<'a> Api<'a> {
+    /// The API, and the path of the domain's records.
+    async fn open(web: &'a Web, settings: &'a DnsSettings, token: &'a str) -> Result<(Self, String), Error> {
+        let url = settings.server.as_deref().unwrap_or(API).trim_end_matches('/');
+        let api = Self { web, url, token };
+        let records = format!("/zones/{}/dns_records", api.zone(&settings.domain).await?);
+        Ok((api, records))
+    }
+
     /// The id of the zone that contains a domain.
     async fn zone(&self, domain: &str) -> Result<String, Error> {
         let candidates: Vec<&str> = ancestors(domain).collect();

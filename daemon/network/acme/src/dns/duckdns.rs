@@ -1,4 +1,4 @@
-//! The API of Duck DNS. A domain there has one TXT record, which all names below it share.
+//! The API of Duck DNS. A domain there has one TXT record and one address, which all names below it share.
 
 use super::{Change, Txt};
 use crate::Error;
@@ -17,6 +17,17 @@ pub(super) async fn change(
     change: Change,
     record: &Txt,
 ) -> Result<(), Error> {
+    let mut values = vec![("txt", record.value.as_str())];
+    values.extend((change == Change::Remove).then_some(("clear", "true")));
+    update(web, settings, token, &values).await
+}
+
+pub(super) async fn update(
+    web: &Web,
+    settings: &DnsSettings,
+    token: &str,
+    values: &[(&str, &str)],
+) -> Result<(), Error> {
     let own = settings
         .domain
         .trim_end_matches(".duckdns.org")
@@ -24,8 +35,7 @@ pub(super) async fn change(
         .next();
     let own = own.unwrap_or_default();
     let api = settings.server.as_deref().unwrap_or(API).trim_end_matches('/');
-    let mut query = vec![("domains", own), ("token", token), ("txt", record.value.as_str())];
-    query.extend((change == Change::Remove).then_some(("clear", "true")));
+    let query = [&[("domains", own), ("token", token)], values].concat();
     let url = Url::parse_with_params(&format!("{api}/update"), query).map_err(Error::new)?;
     let request = Request::get(url.as_str())
         .body(Bytes::new())

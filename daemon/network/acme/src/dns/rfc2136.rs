@@ -3,13 +3,13 @@
 use super::{Change, TTL, Txt, wire};
 use crate::Error;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use hickory_proto::op::{Message, ResponseCode, update_message};
+use hickory_proto::op::{Message, ResponseCode, UpdateMessage as _, update_message};
 use hickory_proto::rr::rdata::TXT;
 use hickory_proto::rr::rdata::tsig::{TsigAlgorithm, TsigError};
 use hickory_proto::rr::{Name, RData, Record, RecordType, TSigner};
 use model::Timestamp;
 use model::https::DnsSettings;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// The difference between the clocks that a signature allows, in seconds.
 const FUDGE: u16 = 300;
@@ -20,16 +20,43 @@ pub(super) async fn change(
     change: Change,
     record: &Txt,
 ) -> Result<(), Error> {
+    let data = RData::TXT(TXT::try_from(record.value.clone()).map_err(Error::new)?);
+    let record = Record::from_rdata(wire::name(&record.name)?, TTL, data);
+    let message = |record: Record, zone| match change {
+        Change::Add => update_message::append(record.into(), zone, false, false),
+        Change::Remove => update_message::delete_by_rdata(record.into(), zone, false),
+    };
+    send(settings, key, record, &message).await
+}
+
+pub(super) async fn set_address(
+    settings: &DnsSettings,
+    key: &str,
+    name: &str,
+    address: Ipv4Addr,
+) -> Result<(), Error> {
+    let record = Record::from_rdata(wire::name(name)?, TTL, RData::A(address.into()));
+    let replacement = |record: Record, zone| {
+        let mut message = update_message::delete_rrset(record.clone(), zone, false);
+        message.add_update(record);
+        message
+    };
+    send(settings, key, record, &replacement).await
+}
+
+/// Sends the update that `message` makes of a record and its zone.
+async fn send(
+    settings: &DnsSettings,
+    key: &str,
+    record: Record,
+    message: &(dyn Fn(Record, Name) -> Message + Sync),
+) -> Result<(), Error> {
     let server = settings.server.as_deref().unwrap_or_default();
     let failed = |why: &dyn std::fmt::Display| Error::new(format!("the name server {server} {why}"));
-    let name = wire::name(&record.name)?;
-    let (address, zone) = find_zone(server, &name).await.map_err(|why| failed(&why))?;
-    let data = RData::TXT(TXT::try_from(record.value.clone()).map_err(Error::new)?);
-    let records = Record::from_rdata(name, TTL, data).into();
-    let mut update = match change {
-        Change::Add => update_message::append(records, zone, false, false),
-        Change::Remove => update_message::delete_by_rdata(records, zone, false),
-    };
+    let (address, zone) = find_zone(server, &record.name)
+        .await
+        .map_err(|why| failed(&why))?;
+    let mut update = message(record, zone);
     let now = u64::try_from(Timestamp::now().as_second()).unwrap_or_default();
     let verifier = update
         .finalize(&signer(settings, key)?, now)
@@ -71,7 +98,7 @@ fn refusal(answer: &Message) -> String {
         Some(TsigError::BadSig) => "the signature is wrong; check the key's secret".to_owned(),
         Some(TsigError::BadTime) => "its clock and the leader's differ by more than five minutes".to_owned(),
         _ => format!(
-            "{}; allow the key to update TXT records",
+            "{}; allow the key to update TXT records, and the A record of the public name",
             answer.metadata.response_code
         ),
     }

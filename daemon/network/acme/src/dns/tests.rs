@@ -8,16 +8,25 @@ use hickory_proto::rr::rdata::{NS, TXT};
 use hickory_proto::rr::{RData, Record};
 use model::Hidden;
 
-async fn run(server: &Server, provider: DnsProvider, domain: &str, what: Change) -> Result<(), Error> {
-    let settings = DnsSettings {
+fn settings(server: &Server, provider: DnsProvider, domain: &str) -> DnsSettings {
+    DnsSettings {
         domain: domain.to_owned(),
         provider,
         server: Some(server.url.clone()),
         secret: Some(Hidden::new("t0ken".to_owned())),
         ..DnsSettings::default()
-    };
+    }
+}
+
+async fn run(server: &Server, provider: DnsProvider, domain: &str, what: Change) -> Result<(), Error> {
     let record = Txt::of_challenge(&format!("*.{domain}"), "proof");
-    change(&Web::new(None).await?, &settings, what, &record).await
+    change(
+        &Web::new(None).await?,
+        &settings(server, provider, domain),
+        what,
+        &record,
+    )
+    .await
 }
 
 fn result(json: &str) -> (String, String) {
@@ -140,4 +149,55 @@ fn only_an_authoritative_server_can_lack_the_record() {
     assert_eq!(finding(&answer, "proof"), Finding::Absent);
     answer.add_answer(record(RData::TXT(TXT::try_from("proof".to_owned()).unwrap())));
     assert_eq!(finding(&answer, "proof"), Finding::Present);
+}
+
+async fn set_home(server: &Server, provider: DnsProvider, domain: &str) -> Result<(), Error> {
+    let (web, name) = (Web::new(None).await?, format!("vpn.{domain}"));
+    set_address(
+        &web,
+        &settings(server, provider, domain),
+        &name,
+        Ipv4Addr::new(203, 0, 113, 7),
+    )
+    .await
+}
+
+#[tokio::test]
+async fn cloudflare_gets_the_address_unless_the_name_is_a_proxied_site() {
+    for (listed, last, is_set) in [
+        ("[]", "POST /zones/z1/dns_records", true),
+        (
+            r#"[{"id":"r1","proxied":false}]"#,
+            "PATCH /zones/z1/dns_records/r1",
+            true,
+        ),
+        (
+            r#"[{"id":"r1","proxied":true}]"#,
+            "GET /zones/z1/dns_records?type=A&name=vpn.example.org",
+            false,
+        ),
+    ] {
+        let server = Server::start(vec![result(r#"[{"id":"z1"}]"#), result(listed), result("{}")]).await;
+        let outcome = set_home(&server, DnsProvider::Cloudflare, "example.org").await;
+        assert_eq!(
+            (outcome.is_ok(), server.targets().pop().unwrap()),
+            (is_set, last.to_owned())
+        );
+        assert_eq!(
+            server.requests().concat().contains(r#""content":"203.0.113.7""#),
+            is_set
+        );
+    }
+}
+
+#[tokio::test]
+async fn duck_dns_gets_the_address_of_its_whole_domain() {
+    let server = Server::start(vec![answer("200 OK", "OK")]).await;
+    set_home(&server, DnsProvider::DuckDns, "home.duckdns.org")
+        .await
+        .unwrap();
+    assert_eq!(
+        server.targets(),
+        ["GET /update?domains=home&token=t0ken&ip=203.0.113.7"]
+    );
 }

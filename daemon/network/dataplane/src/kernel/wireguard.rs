@@ -1,9 +1,11 @@
-//! The board's WireGuard device: made over rtnetlink, configured over generic netlink.
+//! The board's WireGuard links, for encrypted networks and for the VPN: made over rtnetlink, configured over generic netlink.
 
 use std::collections::BTreeMap;
 
 use futures::StreamExt;
-use model::WireguardKey;
+use model::network_map::WIREGUARD_PORT;
+use model::remote::{VPN_ADDRESS, VPN_SUBNET, Vpn};
+use model::{WireguardKey, WireguardPair};
 use netlink_packet_generic::{
     GenlMessage,
     ctrl::{GenlCtrl, GenlCtrlCmd, nlas::GenlCtrlAttrs},
@@ -12,7 +14,8 @@ use netlink_packet_wireguard::{
     WireguardAddressFamily, WireguardAllowedIp, WireguardAllowedIpAttr, WireguardAttribute, WireguardCmd,
     WireguardMessage, WireguardPeer, WireguardPeerAttribute, WireguardPeerFlags,
 };
-use netstate::wireguard::{DEVICE, Found, PREFIX, PeerChange, Peers, address, difference};
+use netstate::gateway;
+use netstate::wireguard::{DEVICE, Found, PREFIX, PeerChange, Peers, address, difference, settings};
 use nix::libc;
 use rtnetlink::{
     LinkWireguard,
@@ -25,7 +28,7 @@ use super::{
     Link, Links, bridge,
     links::{allow, refused},
 };
-use crate::{Error, keys::Pair};
+use crate::Error;
 
 /// Peers in one message: the kernel takes 64 KiB of them in one message.
 const AT_ONCE: usize = 100;
@@ -48,6 +51,8 @@ struct Observed {
     private: Option<[u8; 32]>,
     port: u16,
     peers: BTreeMap<WireguardKey, Found>,
+    /// In seconds since 1970, of the peers that have had one.
+    handshakes: BTreeMap<WireguardKey, i64>,
 }
 
 impl Wireguard {
@@ -70,10 +75,18 @@ impl Wireguard {
     ///
     /// # Errors
     /// [`Error::Kernel`] with the step that failed.
-    pub async fn ensure(&self, board: &Links, pair: &Pair, mtu: u32, peers: &Peers) -> Result<u32, Error> {
-        let link = ensure_link(board).await?;
+    pub async fn ensure(
+        &self,
+        board: &Links,
+        pair: &WireguardPair,
+        mtu: u32,
+        peers: &Peers,
+    ) -> Result<u32, Error> {
+        let link = ensure_link(board, DEVICE).await?;
         let connection = Connection::open(self.family)?;
-        connection.configure(link.index, pair, peers).await?;
+        connection
+            .configure(&link, (pair, WIREGUARD_PORT), &settings(peers))
+            .await?;
         board.ensure_mtu(&link, mtu).await?;
         // A board may have disabled IPv6 for new links; this link does not lead to the Internet.
         bridge::allow_ipv6(DEVICE).await?;
@@ -85,7 +98,42 @@ impl Wireguard {
     }
 }
 
+/// Makes the VPN's link, or what is missing of it.
+///
+/// # Errors
+/// [`Error::Kernel`] with the step that failed.
+pub async fn ensure_vpn(board: &Links, vpn: &Vpn) -> Result<(), Error> {
+    let connection = Connection::for_vpn().await?;
+    let (link, pair) = (
+        ensure_link(board, gateway::LINK).await?,
+        WireguardPair::of(*vpn.key.reveal()),
+    );
+    connection
+        .configure(&link, (&pair, vpn.port), &gateway::peers(vpn))
+        .await?;
+    board.ensure_up(&link).await?;
+    board
+        .set_address(link.index, VPN_ADDRESS, VPN_SUBNET.prefix())
+        .await
+}
+
+/// The times of the devices' last handshakes, in seconds since 1970.
+///
+/// # Errors
+/// [`Error::Kernel`] if the link can't be read.
+pub async fn handshakes(link: &Link) -> Result<BTreeMap<WireguardKey, i64>, Error> {
+    Ok(Connection::for_vpn().await?.observe(link).await?.handshakes)
+}
+
 impl Connection {
+    async fn for_vpn() -> Result<Self, Error> {
+        Self::open(
+            family()
+                .await?
+                .ok_or_else(|| refused("making", gateway::LINK, "the kernel has no WireGuard"))?,
+        )
+    }
+
     fn open(family: u16) -> Result<Self, Error> {
         let (connection, kernel, _) = proto::new_connection(NETLINK_GENERIC)
             .map_err(Error::kernel("opening", "a generic netlink socket"))?;
@@ -95,41 +143,46 @@ impl Connection {
     }
 
     /// Keys and peers. The private key is set before the peers, so that no session begins with the old one.
-    async fn configure(&self, index: u32, pair: &Pair, peers: &Peers) -> Result<(), Error> {
-        let found = self.observe(index).await?;
+    async fn configure(
+        &self,
+        link: &Link,
+        (pair, port): (&WireguardPair, u16),
+        peers: &BTreeMap<WireguardKey, Found>,
+    ) -> Result<(), Error> {
+        let found = self.observe(link).await?;
         let mut own = Vec::new();
         if found.private.as_ref() != Some(pair.private.reveal()) {
             own.push(WireguardAttribute::PrivateKey(*pair.private.reveal()));
         }
-        if found.port != model::network_map::WIREGUARD_PORT {
-            own.push(WireguardAttribute::ListenPort(model::network_map::WIREGUARD_PORT));
+        if found.port != port {
+            own.push(WireguardAttribute::ListenPort(port));
         }
         if !own.is_empty() {
-            self.set(index, own).await?;
+            self.set(link, own).await?;
         }
         for changes in difference(&found.peers, peers).chunks(AT_ONCE) {
             let peers = changes.iter().map(peer).collect();
-            self.set(index, vec![WireguardAttribute::Peers(peers)]).await?;
+            self.set(link, vec![WireguardAttribute::Peers(peers)]).await?;
         }
         Ok(())
     }
 
-    async fn observe(&self, index: u32) -> Result<Observed, Error> {
-        let about = vec![WireguardAttribute::IfIndex(index)];
+    async fn observe(&self, link: &Link) -> Result<Observed, Error> {
+        let about = vec![WireguardAttribute::IfIndex(link.index)];
         let mut answers = self.ask(WireguardCmd::GetDevice, about, NLM_F_DUMP)?;
         let mut observed = Observed::default();
         while let Some(answer) = answers.next().await {
             match answer.payload {
                 NetlinkPayload::InnerMessage(message) => observed.add(message.payload.attributes),
-                NetlinkPayload::Error(error) => return Err(Error::kernel("reading", DEVICE)(error)),
+                NetlinkPayload::Error(error) => return Err(Error::kernel("reading", &link.name)(error)),
                 _ => {}
             }
         }
         Ok(observed)
     }
 
-    async fn set(&self, index: u32, attributes: Vec<WireguardAttribute>) -> Result<(), Error> {
-        let about = std::iter::once(WireguardAttribute::IfIndex(index));
+    async fn set(&self, link: &Link, attributes: Vec<WireguardAttribute>) -> Result<(), Error> {
+        let about = std::iter::once(WireguardAttribute::IfIndex(link.index));
         let mut answers = self.ask(
             WireguardCmd::SetDevice,
             about.chain(attributes).collect(),
@@ -138,7 +191,7 @@ impl Connection {
         while let Some(answer) = answers.next().await {
             match answer.payload {
                 NetlinkPayload::Error(error) if error.code.is_some() => {
-                    return Err(Error::kernel("setting keys and peers of", DEVICE)(error));
+                    return Err(Error::kernel("setting keys and peers of", &link.name)(error));
                 }
                 _ => {}
             }
@@ -196,17 +249,17 @@ async fn family() -> Result<Option<u16>, Error> {
     Err(refused("asking", "the kernel for WireGuard", "no reply"))
 }
 
-async fn ensure_link(board: &Links) -> Result<Link, Error> {
-    let before = board.find(DEVICE).await?;
+async fn ensure_link(board: &Links, name: &str) -> Result<Link, Error> {
+    let before = board.find(name).await?;
     if let Some(link) = before.filter(|link| link.is_wireguard) {
         return Ok(link);
     }
-    board.remove(DEVICE).await?;
-    let message = LinkWireguard::new(DEVICE).build();
+    board.remove(name).await?;
+    let message = LinkWireguard::new(name).build();
     allow(board.0.link().add(message).execute().await, libc::EEXIST)
-        .map_err(Error::kernel("making", DEVICE))?;
-    let found = board.find(DEVICE).await?;
-    found.ok_or_else(|| refused("making", DEVICE, "the new link is missing"))
+        .map_err(Error::kernel("making", name))?;
+    let found = board.find(name).await?;
+    found.ok_or_else(|| refused("making", name, "the new link is missing"))
 }
 
 impl Observed {
@@ -233,6 +286,9 @@ impl Observed {
         for attribute in &peer.0 {
             match attribute {
                 WireguardPeerAttribute::Endpoint(end) => found.endpoint = Some(*end),
+                WireguardPeerAttribute::LastHandshake(time) if time.seconds != 0 => {
+                    self.handshakes.insert(key, time.seconds);
+                }
                 WireguardPeerAttribute::AllowedIps(ips) => {
                     found.allowed.extend(ips.iter().filter_map(allowed))
                 }
@@ -261,18 +317,25 @@ fn peer(change: &PeerChange) -> WireguardPeer {
             WireguardPeerAttribute::PublicKey(key.0),
             WireguardPeerAttribute::Flags(WireguardPeerFlags::RemoveMe),
         ],
-        PeerChange::Set(key, end) => {
-            let own = WireguardAllowedIp(vec![
-                WireguardAllowedIpAttr::Family(WireguardAddressFamily::Ipv6),
-                WireguardAllowedIpAttr::IpAddr(address(key).into()),
-                WireguardAllowedIpAttr::Cidr(128),
-            ]);
-            vec![
+        PeerChange::Set(key, wanted) => {
+            let allow = |(address, prefix): &(std::net::IpAddr, u8)| {
+                let family = match address.is_ipv4() {
+                    true => WireguardAddressFamily::Ipv4,
+                    false => WireguardAddressFamily::Ipv6,
+                };
+                WireguardAllowedIp(vec![
+                    WireguardAllowedIpAttr::Family(family),
+                    WireguardAllowedIpAttr::IpAddr(*address),
+                    WireguardAllowedIpAttr::Cidr(*prefix),
+                ])
+            };
+            let mut attributes = vec![
                 WireguardPeerAttribute::PublicKey(key.0),
                 WireguardPeerAttribute::Flags(WireguardPeerFlags::ReplaceAllowedIps),
-                WireguardPeerAttribute::Endpoint(*end),
-                WireguardPeerAttribute::AllowedIps(vec![own]),
-            ]
+                WireguardPeerAttribute::AllowedIps(wanted.allowed.iter().map(allow).collect()),
+            ];
+            attributes.extend(wanted.endpoint.map(WireguardPeerAttribute::Endpoint));
+            attributes
         }
     })
 }

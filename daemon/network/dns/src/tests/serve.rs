@@ -1,5 +1,6 @@
 //! Answers that wait for a newer network map.
 
+use crate::serve::Server as _;
 use std::{pin::pin, sync::Arc};
 
 use exec::Link;

@@ -1,6 +1,7 @@
-//! Passes calls to the floating address on to the board that has their port in mode `host`.
+//! Passes calls to the floating address, and those of devices, on to the board that has their port in mode `host`.
 
 use crate::desired::DesiredState;
+use model::remote::VPN_ADDRESS;
 use nftables::{Rule, Table};
 use std::collections::BTreeSet;
 
@@ -15,7 +16,10 @@ pub(super) fn add_chain(table: &mut Table, desired: &DesiredState) {
     let for_routes = desired.proxy.map(|_| "tcp dport { 80, 443 } return".to_owned());
     let passed = ports.iter().map(|port| {
         let called = format!("{} dport {}-{}", port.protocol, port.first, port.last);
-        format!("ip daddr {floating} {called} dnat ip to {}", port.board)
+        format!(
+            "ip daddr {{ {floating}, {VPN_ADDRESS} }} {called} dnat ip to {}",
+            port.board
+        )
     });
     table.chain(CHAIN, for_routes.into_iter().chain(passed).map(Rule::from));
 }

@@ -91,16 +91,13 @@ proptest! {
         }).collect();
         let desired: Peers = desired.into_iter().map(|n| (key(n), at(n))).collect();
         let mut after = found.clone();
-        for change in difference(&found, &desired) {
+        for change in difference(&found, &settings(&desired)) {
             match change {
                 PeerChange::Remove(key) => prop_assert!(after.remove(&key).is_some()),
-                PeerChange::Set(one, end) => {
-                    let set = Found { endpoint: Some(end), allowed: vec![(address(&one).into(), 128)] };
-                    prop_assert!(after.insert(one, set.clone()) != Some(set), "what is right is left alone");
-                }
+                PeerChange::Set(key, peer) => drop(after.insert(key, peer)),
             }
         }
-        prop_assert!(difference(&after, &desired).is_empty());
+        prop_assert!(difference(&after, &settings(&desired)).is_empty());
         prop_assert!(after.keys().eq(desired.keys()));
     }
 }

@@ -44,16 +44,24 @@ pub(crate) async fn admit_rollback(
     }
 }
 
-/// Refuses to open a service to the internet. The role may change a service that an administrator has opened.
+/// Refuses to open a service to the internet, or to open it further. The role may change a service that an administrator has opened.
 fn check_reach(client: &Client, spec: &ServiceSpec, old: Option<&ServiceSpec>) -> Result<(), Error> {
-    let is_public = |spec: &ServiceSpec| !LabelOptions::checked(&spec.labels).reach.is_lan();
-    if is_public(spec) && !old.is_some_and(is_public) {
-        return Err(Error::Forbidden(format!(
-            "access denied: bramble.reach=internet opens a service to the internet. That needs the role admin, and you have the role {}",
-            client.role
-        )));
-    }
-    Ok(())
+    let (new, old) = (
+        LabelOptions::checked(&spec.labels),
+        old.map(|old| LabelOptions::checked(&old.labels)),
+    );
+    let is_as_guarded =
+        |old: &LabelOptions| new.sign_in && new.open_paths.iter().all(|path| old.open_paths.contains(path));
+    let change = match old.filter(|old| !old.reach.is_lan()) {
+        _ if new.reach.is_lan() => return Ok(()),
+        None => "bramble.reach=internet",
+        Some(old) if old.sign_in && !is_as_guarded(&old) => "this change of bramble.sign_in",
+        Some(_) => return Ok(()),
+    };
+    Err(Error::Forbidden(format!(
+        "access denied: {change} opens a service to the internet. That needs the role admin, and you have the role {}",
+        client.role
+    )))
 }
 
 /// Sets the mark by the role and the stored spec alone. Scaling or restarting a service leaves the mark as it is, whoever asks.

@@ -6,6 +6,7 @@ mod cluster;
 mod confinement;
 mod contexts;
 mod deployments;
+mod devices;
 mod https;
 mod image_updates;
 mod logs;
@@ -49,6 +50,7 @@ pub fn routes_of_leader() -> Router<ApiState> {
         .merge(image_updates::routes())
         .merge(contexts::routes())
         .merge(deployments::routes())
+        .merge(devices::routes())
         .merge(https::routes())
         .merge(secrets_configs::routes())
 }

@@ -2,11 +2,11 @@
 
 use super::entries::{Attached, Hosted, Inputs, Place, PublishedPort, has_host_ports};
 use super::hubs::Hubs;
+use super::routing;
 use crate::dispatcher::feed::Concerned;
-use imbl::OrdMap;
-use model::https::Certificate;
+use imbl::{OrdMap, OrdSet};
 use model::network_map::{BoardPort, BoundPort, MeshPort, NetworkService};
-use model::route::{Https, Route, Routing};
+use model::route::{Route, Routing};
 use model::{Network, NetworkId, Node, NodeId, Service, ServiceId, Task, TaskId};
 use plan::Reports;
 use state::{Kind as _, View, changed};
@@ -27,6 +27,7 @@ pub(in crate::dispatcher) struct Topology {
     pub(super) board_ports: Arc<Vec<BoardPort>>,
     /// Of services that have any.
     routes: OrdMap<ServiceId, Arc<Vec<Route>>>,
+    tunnels: OrdSet<ServiceId>,
     pub(super) routing: Arc<Routing>,
 }
 
@@ -123,22 +124,21 @@ impl Topology {
                 routes if routes.is_empty() => next.routes.remove(id),
                 routes => next.routes.insert(id.clone(), Arc::new(routes)),
             };
+            match view.service(id).is_some_and(|service| spec::is_tunnel(service)) {
+                true => next.tunnels.insert(id.clone()),
+                false => next.tunnels.remove(id),
+            };
         }
         if next.published != self.published {
             next.ports = Arc::new(Ports::of(next.published.values().flat_map(|ports| ports.iter())));
         }
-        if next.routes != self.routes {
+        let has_tunnel = !next.tunnels.is_empty();
+        if (&next.routes, &next.tunnels) != (&self.routes, &self.tunnels)
+            || routing::settings_differ(&old.view, view)
+            || has_tunnel && !stale.nodes.is_empty()
+        {
             let routes = next.routes.values().flat_map(|routes| routes.iter().cloned());
-            let mut routes: Vec<Route> = routes.collect();
-            routes.sort_by(|one, other| one.name.cmp(&other.name));
-            Arc::make_mut(&mut next.routing).routes = routes;
-        }
-        if next.routes != self.routes || !Certificate::table(view).ptr_eq(Certificate::table(&old.view)) {
-            // The store keeps certificates that boards without routes have no use for.
-            Arc::make_mut(&mut next.routing).https = match next.routes.is_empty() {
-                true => Https::default(),
-                false => controlapi::certificates::served(view),
-            };
+            next.routing = Arc::new(routing::of(&new, routes.collect(), has_tunnel));
         }
         if next.hosted != self.hosted || !stale.nodes.is_empty() || view.cluster() != old.view.cluster() {
             next.board_ports = Arc::new(next.list_board_ports(&new));

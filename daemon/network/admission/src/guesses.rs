@@ -17,7 +17,7 @@ const MAX_ADDRESSES: usize = 1024;
 
 /// Wrong passwords, by address.
 #[derive(Default)]
-pub(crate) struct SignInThrottle(HashMap<IpAddr, (u32, Instant)>);
+pub struct SignInThrottle(HashMap<IpAddr, (u32, Instant)>);
 
 impl SignInThrottle {
     /// The time that an address has to wait before it may try again.

@@ -1,8 +1,9 @@
-//! The page's passwords: the initial password, and hash records of passwords that users set.
+//! Passwords of the page and of routes: the initial password, and hash records of passwords that users set.
 
+use crate::Hidden;
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
-use model::Hidden;
 use ring::digest::{SHA256, digest};
+use ring::hmac;
 use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use std::num::NonZeroU32;
@@ -43,7 +44,11 @@ fn letters(bytes: &[u8]) -> String {
     groups.join("-")
 }
 
-pub(crate) fn random_bytes<const COUNT: usize>() -> Result<[u8; COUNT], String> {
+/// Bytes from the system's generator.
+///
+/// # Errors
+/// If the system cannot provide random numbers.
+pub fn random_bytes<const COUNT: usize>() -> Result<[u8; COUNT], String> {
     let mut bytes = [0; COUNT];
     let filled = SystemRandom::new().fill(&mut bytes);
     filled.map_err(|_| "the system cannot provide random numbers".to_owned())?;
@@ -70,23 +75,54 @@ pub fn record(password: &Hidden<String>) -> Result<String, String> {
 }
 
 /// True if the password matches the record. Slow by design.
-pub(crate) fn matches(record: &str, password: &str) -> bool {
-    let parts: Vec<&str> = record.split(':').collect();
-    let [METHOD, rounds, salt, hash] = parts[..] else {
-        return false;
-    };
-    let rounds = rounds.parse::<u32>().ok().filter(|rounds| *rounds <= MAX_ROUNDS);
-    let bytes = |text: &str| BASE64_STANDARD_NO_PAD.decode(text).ok();
-    let (Some(rounds), Some(salt), Some(hash)) = (rounds.and_then(NonZeroU32::new), bytes(salt), bytes(hash))
-    else {
-        return false;
-    };
-    let password = password.trim().as_bytes();
-    password.len() <= MAX_LENGTH && pbkdf2::verify(PBKDF2_HMAC_SHA256, rounds, &salt, password, &hash).is_ok()
+pub fn matches(record: &str, password: &str) -> bool {
+    Check::begin(record, password).is_some_and(|mut check| check.advance(MAX_ROUNDS) == Some(true))
+}
+
+/// A comparison of a password with a record, in steps. The routes' proxy has one thread, which ring's PBKDF2 would block for a second.
+pub struct Check {
+    key: hmac::Key,
+    block: hmac::Tag,
+    /// The record's hash, with the blocks so far taken out again: all zero at the end if the password is right.
+    remainder: [u8; 32],
+    rounds_left: u32,
+}
+
+impl Check {
+    /// None if the record is invalid, or the password is too long.
+    pub fn begin(record: &str, password: &str) -> Option<Self> {
+        let [METHOD, rounds, salt, hash] = record.split(':').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let bytes = |text: &str| BASE64_STANDARD_NO_PAD.decode(text).ok();
+        let password = Some(password.trim()).filter(|password| password.len() <= MAX_LENGTH)?;
+        let key = hmac::Key::new(hmac::HMAC_SHA256, password.as_bytes());
+        Some(Self {
+            block: hmac::sign(&key, &[&bytes(salt)?[..], &1_u32.to_be_bytes()].concat()),
+            key,
+            remainder: bytes(hash)?.try_into().ok()?,
+            rounds_left: rounds
+                .parse()
+                .ok()
+                .filter(|rounds| (1..=MAX_ROUNDS).contains(rounds))?,
+        })
+    }
+
+    /// Performs at most so many rounds. After the last round, returns whether the password matches.
+    pub fn advance(&mut self, rounds: u32) -> Option<bool> {
+        for _ in 0..rounds.min(self.rounds_left) {
+            for (byte, of_block) in self.remainder.iter_mut().zip(self.block.as_ref()) {
+                *byte ^= of_block;
+            }
+            self.block = hmac::sign(&self.key, self.block.as_ref());
+            self.rounds_left -= 1;
+        }
+        (self.rounds_left == 0).then(|| self.remainder.iter().fold(0, |bits, byte| bits | byte) == 0)
+    }
 }
 
 /// True if `password` is the initial password. Compares digests, so that timing reveals nothing.
-pub(crate) fn is_first(first: &Hidden<String>, password: &str) -> bool {
+pub fn is_first(first: &Hidden<String>, password: &str) -> bool {
     let digest = |text: &str| digest(&SHA256, text.as_bytes());
     digest(first.reveal()).as_ref() == digest(password.trim()).as_ref()
 }

@@ -1,0 +1,155 @@
+//! What boards need to serve routes and devices, and the part of it that one node may know. Pure.
+
+use super::entries::Inputs;
+use controlapi::{certificates, remote};
+use model::https::{Certificate, HttpsSettings};
+use model::remote::RemoteAccess;
+use model::route::{AddressList, Reach, Route, Routing, TrustedProxies};
+use model::settings::{ROUTES_PASSWORD, TRUSTED_PROXIES};
+use model::{BOARD_SUBNET, Hidden, Node, Protocol, ServiceId, Subnet};
+use state::{Kind, View};
+use std::sync::Arc;
+
+/// True if the routing may differ for another reason than the services' labels or the nodes' addresses.
+pub(super) fn settings_differ(old: &View, new: &View) -> bool {
+    fn differs<K: Kind>(old: &View, new: &View) -> bool {
+        !K::table(old).ptr_eq(K::table(new))
+    }
+    let tables = [
+        differs::<Certificate>,
+        differs::<HttpsSettings>,
+        differs::<RemoteAccess>,
+    ];
+    tables.iter().any(|differs| differs(old, new)) || old.cluster() != new.cluster()
+}
+
+/// The whole routing of a cluster whose services have these routes.
+pub(super) fn of(inputs: &Inputs, routes: Vec<Route>, has_tunnel: bool) -> Routing {
+    let view = &inputs.view;
+    let gateway = remote::gateway(view);
+    // The store keeps certificates and settings that boards without routes have no use for.
+    if routes.is_empty() {
+        return Routing {
+            gateway,
+            ..Routing::default()
+        };
+    }
+    let has_sign_in = routes.iter().any(|route| route.sign_in.is_some());
+    let routes = remote::with_second_names(view, routes).into_iter();
+    Routing {
+        routes: routes.map(|named| named.route).collect(),
+        https: certificates::served(view),
+        proxies: TrustedProxies {
+            named: view.setting(TRUSTED_PROXIES).unwrap_or_default(),
+            tunnels: has_tunnel.then(|| own_addresses(inputs)).unwrap_or_default(),
+        },
+        password: view
+            .setting(ROUTES_PASSWORD)
+            .filter(|_| has_sign_in)
+            .map(Hidden::new),
+        gateway,
+    }
+}
+
+/// The addresses from which a container's request can reach a proxy. The proxy itself recognizes all other addresses of its own board.
+fn own_addresses(inputs: &Inputs) -> AddressList {
+    let boards = inputs.view.nodes().filter_map(|node| inputs.underlay(node));
+    let boards = boards.map(|address| Subnet::around(address, 32));
+    boards.chain([BOARD_SUBNET]).collect()
+}
+
+/// The routing that a node gets. A route whose guard the node can't enforce is left out.
+pub(super) fn for_node(routing: &Arc<Routing>, view: &View, node: Option<&Node>) -> Arc<Routing> {
+    let is_trusted = node.is_some_and(|node| node.is_trusted_by(view.cluster().map(|cluster| &**cluster)));
+    let is_current = node.is_some_and(|node| node.protocol() >= Protocol::V3);
+    if is_trusted && is_current {
+        return routing.clone();
+    }
+    let mut own = (**routing).clone();
+    own.password = None;
+    own.routes.retain(|route| route.sign_in.is_none());
+    if let Some(gateway) = &mut own.gateway {
+        gateway.vpn = None;
+    }
+    if !is_current && !own.proxies.is_empty() {
+        own.routes.retain(|route| route.reach == Reach::Internet);
+    }
+    if !is_trusted {
+        keep_own_keys(&mut own, view, node);
+    }
+    Arc::new(own)
+}
+
+/// An untrusted worker gets the keys of the routes whose tasks it runs, as it sees their requests anyway, and no wildcard's.
+fn keep_own_keys(routing: &mut Routing, view: &View, node: Option<&Node>) {
+    let runs = |service: &ServiceId| {
+        let mut tasks = node.into_iter().flat_map(|node| view.tasks_of_node(&node.id));
+        tasks.any(|task| task.service_id == *service && !task.status.state.is_final())
+    };
+    let routes = &routing.routes;
+    let is_own = |name: &String| {
+        routes
+            .iter()
+            .any(|route| route.name == *name && runs(&route.service))
+    };
+    routing
+        .https
+        .certificates
+        .retain(|certificate| certificate.names.iter().all(is_own));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::NodeRole::{Manager, Worker};
+    use model::remote::{Gateway, Vpn};
+
+    #[test]
+    fn a_node_gets_no_route_whose_guard_it_cannot_enforce() {
+        let route = |name: &str, reach, sign_in: bool| Route {
+            name: name.to_owned(),
+            service: "s".into(),
+            port: 80,
+            reach,
+            sign_in: sign_in.then(Vec::new),
+        };
+        let vpn = Vpn {
+            key: Hidden::new([1; 32]),
+            port: 1,
+            peers: Vec::new(),
+        };
+        let routing = Arc::new(Routing {
+            routes: vec![
+                route("guarded", Reach::Internet, true),
+                route("private", Reach::Lan, false),
+                route("public", Reach::Internet, false),
+            ],
+            proxies: TrustedProxies {
+                named: "10.0.0.1".parse().unwrap(),
+                ..TrustedProxies::default()
+            },
+            password: Some(Hidden::new("hash".to_owned())),
+            gateway: Some(Gateway {
+                vpn: Some(vpn),
+                ..Gateway::default()
+            }),
+            ..Routing::default()
+        });
+        let told = |protocol, role| {
+            let mut node = Node::default();
+            (node.description.protocol, node.membership.role) = (Some(protocol), role);
+            let own = for_node(&routing, &View::default(), Some(&node));
+            let has_secrets = own.password.is_some() || own.gateway.as_ref().unwrap().vpn.is_some();
+            (
+                Vec::from_iter(own.routes.iter().map(|route| route.name.as_str())).join(" "),
+                has_secrets,
+            )
+        };
+        assert_eq!(
+            told(Protocol::V3, Manager),
+            ("guarded private public".to_owned(), true)
+        );
+        assert_eq!(told(Protocol::V3, Worker), ("private public".to_owned(), false));
+        assert_eq!(told(Protocol::V2, Manager), ("public".to_owned(), false));
+    }
+}
