@@ -4,7 +4,8 @@
 //! GET /            this host's name, and the address that the request came from, a line each
 //! GET /forwarded   the request's X-Forwarded-For
 //! GET /bytes/N     N bytes
-//! GET /notes/LINE  writes the line to a file in the volume at /data, and answers once it is synced
+//! PUT /count       the number of bytes in the request's body
+//! GET /notes/LINE   writes the line to a file in the volume at /data, and answers once it is synced
 //! GET /notes       that file; 404 if there is none
 //! ```
 //! Connections stay open for further requests (HTTP/1.1). At SIGTERM it behaves as a well-made server does: it takes no new
@@ -127,7 +128,7 @@ fn serve(stream: &TcpStream, name: &str) -> io::Result<()> {
             return Ok(());
         }
         let mut keep = first.ends_with("HTTP/1.1\r\n");
-        let mut forwarded = String::new();
+        let (mut forwarded, mut body_length) = (String::new(), 0);
         loop {
             let mut line = String::new();
             if reader.by_ref().take(8192).read_line(&mut line)? == 0 {
@@ -139,7 +140,11 @@ fn serve(stream: &TcpStream, name: &str) -> io::Result<()> {
             line.make_ascii_lowercase();
             keep &= !line.starts_with("connection: close");
             forwarded.extend(line.strip_prefix("x-forwarded-for: "));
+            if let Some(length) = line.strip_prefix("content-length: ") {
+                body_length = length.trim().parse().unwrap_or(0);
+            }
         }
+        let received = io::copy(&mut reader.by_ref().take(body_length), &mut io::sink())?;
         keep &= !ENDING.load(Ordering::SeqCst);
         let path = first.split(' ').nth(1).unwrap_or("/");
         let bytes = path
@@ -147,6 +152,7 @@ fn serve(stream: &TcpStream, name: &str) -> io::Result<()> {
             .and_then(|count| count.parse::<usize>().ok());
         let (status, text) = match path {
             "/forwarded" => ("200 OK", forwarded.into_bytes()),
+            "/count" => ("200 OK", received.to_string().into_bytes()),
             _ => answer(path, name, from),
         };
         let length = bytes.unwrap_or(text.len());

@@ -48,7 +48,10 @@ pub(crate) fn docker_plugins() -> PathBuf {
 ///
 /// # Errors
 /// When one cannot be had from the machine's own mirror.
-pub(crate) fn debian_with_libraries(packages: &[&str]) -> Result<PathBuf> {
+///
+/// # Errors
+/// When a package cannot be had.
+pub fn debian_with_libraries(packages: &[&str]) -> Result<PathBuf> {
     let is_library = |name: &&str| {
         let is_for_others = name.contains("perl")
             || ["libllvm", "libz3", "libsystemd-shared"]

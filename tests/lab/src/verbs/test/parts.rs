@@ -101,6 +101,13 @@ const REPLICATION: &[&str] = &[
     "daemon/cluster/plan/src/volumes",
     "tests/vm",
 ];
+const OUTSIDE: &[&str] = &[
+    "daemon/clients/workflows/src/device.rs",
+    "daemon/cluster/controlapi/src/remote",
+    "daemon/cluster/node/src/gateway.rs",
+    "daemon/network/dataplane/src/gateway.rs",
+    "daemon/network/netstate/src/gateway.rs",
+];
 const FAILOVER: &[&str] = &["tests/lab/src/verbs/failover"];
 
 const IMAGE_BUILD: Part = Part {
@@ -124,7 +131,7 @@ const RELEASE_BUILD: Part = Part {
 };
 
 /// The parts that `--all` adds, in their order.
-pub const SECOND_TIER: [&Part; 29] = [
+pub const SECOND_TIER: [&Part; 31] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
@@ -145,6 +152,20 @@ pub const SECOND_TIER: [&Part; 29] = [
             "tests/e2e/tests/routed",
         ]],
         work: Work::Clusters("package(bramble-e2e) and test(/^(addresses|discovery|routed)::/)"),
+    },
+    &Part {
+        name: "e2e-outside",
+        covers: "Names for the LAN, a tunnel, the sign-in before routes, dynamic DNS",
+        needs: &[&BUILD],
+        paths: &[
+            OUTSIDE,
+            &[
+                "daemon/network/acme",
+                "daemon/network/proxy",
+                "tests/e2e/tests/outside.rs",
+            ],
+        ],
+        work: Work::Clusters("package(bramble-e2e) and test(/^outside::/)"),
     },
     &Part {
         name: "e2e-guards",
@@ -283,6 +304,19 @@ pub const SECOND_TIER: [&Part; 29] = [
             "tests/vm/run all",
             "tests/vm/run failover --program overwrite --from-local --only power --without-drain",
         ]),
+    },
+    &Part {
+        name: "vm-vpn",
+        covers: "A device with wg-quick behind another router",
+        needs: &[&BUILD],
+        paths: &[
+            OUTSIDE,
+            &[
+                "daemon/network/dataplane/src/kernel/wireguard.rs",
+                "tests/e2e/tests/vpn.rs",
+            ],
+        ],
+        work: Work::OtherKernel(&["tests/vm/run vpn"]),
     },
     &Part {
         name: "vm-disks",
