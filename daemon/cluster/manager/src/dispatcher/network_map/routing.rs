@@ -41,7 +41,10 @@ pub(super) fn of(inputs: &Inputs, routes: Vec<Route>, has_tunnel: bool) -> Routi
         https: certificates::served(view),
         proxies: TrustedProxies {
             named: view.setting(TRUSTED_PROXIES).unwrap_or_default(),
-            tunnels: has_tunnel.then(|| own_addresses(inputs)).unwrap_or_default(),
+            tunnels: match has_tunnel {
+                true => own_addresses(inputs),
+                false => AddressList::default(),
+            },
         },
         password: view
             .setting(ROUTES_PASSWORD)
