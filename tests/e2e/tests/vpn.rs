@@ -102,7 +102,7 @@ impl Drop for Phone {
 
 #[test]
 #[ignore = "needs a machine with WireGuard: tests/vm/run vpn"]
-fn a_device_reaches_its_apps_until_it_is_revoked() -> Result<()> {
+fn on_machines_a_device_reaches_its_apps_until_it_is_revoked() -> Result<()> {
     let lab = &Lab::up("vpn", 2)?;
     let (manager, worker) = manager_and_worker(lab);
     let (manager, worker) = (lab.board(manager), lab.board(worker));
