@@ -359,8 +359,10 @@ fn miniupnpd(files: &Path, config: &Path) -> Result<String> {
         "ext_ifname=wan\nlistening_ip=br0\nenable_natpmp=no\nuuid=00000000-0000-0000-0000-000000000001\n",
     )?;
     let (files, config) = (files.display(), config.display());
+    // The package's C library is newer than this machine's, and needs its own loader.
+    let libraries = format!("{files}/usr/lib/x86_64-linux-gnu");
     Ok(format!(
-        "env LD_LIBRARY_PATH={files}/usr/lib/x86_64-linux-gnu {files}/usr/sbin/miniupnpd -d -f {config} -P {config}.pid"
+        "{libraries}/ld-linux-x86-64.so.2 --library-path {libraries} {files}/usr/sbin/miniupnpd -d -f {config} -P {config}.pid"
     ))
 }
 
