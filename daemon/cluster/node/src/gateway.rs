@@ -7,7 +7,7 @@ use appliance::conditions::Source;
 use dataplane::Gateway;
 use model::remote::{Contacts, VPN_SUBNET};
 use model::route::Routing;
-use model::{Backoff, Condition, ConditionKind};
+use model::{Backoff, Condition, ConditionKind, Subnet};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,17 +44,8 @@ pub async fn follow(
                 floating.map(|_| CHECK_INTERVAL)
             }
         };
-        let condition = |problem| {
-            Condition::new(
-                ConditionKind::Vpn,
-                format!("this board can't serve devices and names: {problem}"),
-            )
-            .advise("the kernel must have WireGuard; if the port is in use, change the setting vpn_port")
-        };
-        node.conditions.set(
-            Source::Gateway,
-            problem.filter(|_| floating.is_some()).map(condition),
-        );
+        node.conditions
+            .set(Source::Gateway, problem.filter(|_| floating.is_some()));
         shutdown.run_until_cancelled(inputs.changed_or(pause)).await;
     }
     if let Err(error) = gateway.remove().await {
@@ -67,22 +58,29 @@ async fn apply(
     routing: &Routing,
     floating: Option<Ipv4Addr>,
     page_port: Option<u16>,
-) -> Result<(), String> {
-    // The link's route would cut the board off from a part of its LAN.
-    let overlaps = || {
-        floating::links()
-            .iter()
-            .any(|link| link.subnet.overlaps(VPN_SUBNET))
-    };
-    match floating {
-        Some(_) if overlaps() => {
-            gateway.remove().await.map_err(|error| error.to_string())?;
-            return Err(format!("its LAN overlaps the VPN's subnet {VPN_SUBNET}"));
-        }
+) -> Result<(), Condition> {
+    let refusal = floating.and_then(|_| overlap(floating::links().iter().map(|link| link.subnet)));
+    let applied = match floating.filter(|_| refusal.is_none()) {
         Some(floating) => gateway.serve(routing, floating, page_port).await,
         None => gateway.remove().await,
-    }
-    .map_err(|error| error.to_string())
+    };
+    let advice = "the kernel must have WireGuard; if the port is in use, change the setting vpn_port";
+    applied.map_err(|error| problem(error).advise(advice))?;
+    refusal.map_or(Ok(()), Err)
+}
+
+/// The condition of a board that the VPN's route would cut off from a part of its LAN.
+fn overlap(mut subnets: impl Iterator<Item = Subnet>) -> Option<Condition> {
+    let lan = subnets.find(|subnet| subnet.overlaps(VPN_SUBNET))?;
+    let overlaps = problem(format!("its LAN {lan} overlaps the VPN's subnet {VPN_SUBNET}"));
+    Some(overlaps.advise("give the LAN another subnet in your router"))
+}
+
+fn problem(cause: impl std::fmt::Display) -> Condition {
+    Condition::new(
+        ConditionKind::Vpn,
+        format!("this board can't serve devices and names: {cause}"),
+    )
 }
 
 fn held_address(node: &Node) -> Option<Ipv4Addr> {

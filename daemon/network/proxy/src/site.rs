@@ -9,12 +9,18 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+/// The route of a name.
+struct Host {
+    reach: Reach,
+    backends: Backends,
+    /// With a sign-in, the paths that are exempt.
+    open_paths: Option<Vec<String>>,
+}
+
 /// The table in force. Requests keep the site that they began with.
 #[derive(Default)]
 pub struct Site {
-    pub hosts: HashMap<String, (Reach, Backends)>,
-    /// The names with a sign-in, each with the paths that are exempt.
-    pub guarded: HashMap<String, Vec<String>>,
+    hosts: HashMap<String, Host>,
     pub sign_in: SignIn,
     pub proxies: TrustedProxies,
     pub fallback: Option<Backends>,
@@ -25,7 +31,7 @@ pub struct Site {
 impl Site {
     /// The site after an update, and the problems of its certificates. Backends that stay keep their idle connections.
     pub fn updated(&self, update: Update) -> (Self, Vec<String>) {
-        let all = self.hosts.values().flat_map(|(_, backends)| backends.all());
+        let all = self.hosts.values().flat_map(|host| host.backends.all());
         let mut known: HashMap<SocketAddr, Arc<Backend>> =
             all.map(|one| (one.address, one.clone())).collect();
         let mut backend = |address| {
@@ -34,12 +40,18 @@ impl Site {
                 .or_insert_with(|| Backend::new(address))
                 .clone()
         };
-        let (mut hosts, mut guarded) = (HashMap::new(), HashMap::new());
+        let mut hosts = HashMap::new();
         for (name, host) in update.hosts {
-            let before = self.hosts.get(&name).map(|(_, backends)| backends);
+            let before = self.hosts.get(&name).map(|host| &host.backends);
             let backends = Backends::new(host.backends.into_iter().map(&mut backend).collect(), before);
-            guarded.extend(host.sign_in.map(|paths| (name.clone(), paths)));
-            hosts.insert(name, (host.reach, backends));
+            hosts.insert(
+                name,
+                Host {
+                    reach: host.reach,
+                    backends,
+                    open_paths: host.sign_in,
+                },
+            );
         }
         let fallback = update
             .fallback
@@ -53,7 +65,6 @@ impl Site {
         };
         let site = Self {
             hosts,
-            guarded,
             sign_in: self.sign_in.updated(update.password),
             proxies: update.proxies,
             fallback,
@@ -65,12 +76,17 @@ impl Site {
 
     /// The backends of a name, if its route answers such a client.
     pub fn backends(&self, name: &str, is_on_lan: bool) -> Option<&Backends> {
-        let (reach, backends) = self.hosts.get(name)?;
-        (is_on_lan || *reach == Reach::Internet).then_some(backends)
+        let host = self.hosts.get(name)?;
+        (is_on_lan || host.reach == Reach::Internet).then_some(&host.backends)
+    }
+
+    /// If a name has a sign-in, the paths that are exempt from it.
+    pub fn open_paths(&self, name: &str) -> Option<&Vec<String>> {
+        self.hosts.get(name)?.open_paths.as_ref()
     }
 
     /// True if anything is served to clients outside the LAN.
     pub fn is_public(&self) -> bool {
-        !self.challenges.is_empty() || self.hosts.values().any(|(reach, _)| *reach == Reach::Internet)
+        !self.challenges.is_empty() || self.hosts.values().any(|host| host.reach == Reach::Internet)
     }
 }

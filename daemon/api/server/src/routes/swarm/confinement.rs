@@ -229,4 +229,28 @@ mod tests {
             assert_eq!(may_expand_to(template, "nas-1"), expected, "{template}");
         }
     }
+
+    #[test]
+    fn deploy_cannot_weaken_the_sign_in_of_an_open_route() {
+        let labelled = |labels: Value| spec(false, "wiki", &json!({ "Labels": labels }));
+        let open = |sign_in: &str| json!({ "bramble.route": "wiki", "bramble.reach": "internet", "bramble.sign_in": sign_in });
+        let (mut with_exception, guarded) = (open("true"), labelled(open("true")));
+        with_exception["bramble.sign_in.except"] = "/api".into();
+        let client = Client {
+            role: Deploy,
+            ..Client::local()
+        };
+        for (labels, is_allowed) in [
+            (open("true"), true),
+            (open("false"), false),
+            (with_exception, false),
+            (json!({ "bramble.route": "wiki" }), true),
+        ] {
+            assert_eq!(
+                check_reach(&client, &labelled(labels.clone()), Some(&guarded)).is_ok(),
+                is_allowed,
+                "{labels}"
+            );
+        }
+    }
 }

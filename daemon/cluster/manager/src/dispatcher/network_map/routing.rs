@@ -23,6 +23,17 @@ pub(super) fn settings_differ(old: &View, new: &View) -> bool {
     tables.iter().any(|differs| differs(old, new)) || old.cluster() != new.cluster()
 }
 
+/// True while a service that was a tunnel may pass requests on. A removed service does so until its containers have stopped, and its clients
+/// must not count as the LAN meanwhile.
+pub(super) fn is_open_tunnel(view: &View, id: &ServiceId) -> bool {
+    match view.service(id) {
+        Some(service) => spec::is_tunnel(service),
+        None => view
+            .tasks_of_service(id)
+            .any(|task| !task.status.state.is_final()),
+    }
+}
+
 /// The whole routing of a cluster whose services have these routes.
 pub(super) fn of(inputs: &Inputs, routes: Vec<Route>, has_tunnel: bool) -> Routing {
     let view = &inputs.view;
@@ -154,5 +165,24 @@ mod tests {
         );
         assert_eq!(told(Protocol::V3, Worker), ("private public".to_owned(), false));
         assert_eq!(told(Protocol::V2, Manager), ("public".to_owned(), false));
+    }
+
+    #[test]
+    fn a_removed_tunnel_counts_until_its_task_has_ended() {
+        for (state, is_open) in [
+            (model::TaskState::Running, true),
+            (model::TaskState::Shutdown, false),
+        ] {
+            let mut task = model::Task {
+                id: "t1".into(),
+                service_id: "gone".into(),
+                ..model::Task::default()
+            };
+            task.status.state = state;
+            let view = View::default()
+                .apply(1, state::Transaction::new().create(task))
+                .unwrap();
+            assert_eq!(is_open_tunnel(&view, &"gone".into()), is_open);
+        }
     }
 }

@@ -124,14 +124,19 @@ impl Topology {
                 routes if routes.is_empty() => next.routes.remove(id),
                 routes => next.routes.insert(id.clone(), Arc::new(routes)),
             };
-            match view.service(id).is_some_and(|service| spec::is_tunnel(service)) {
-                true => next.tunnels.insert(id.clone()),
-                false => next.tunnels.remove(id),
-            };
+            if view.service(id).is_some_and(|service| spec::is_tunnel(service)) {
+                next.tunnels.insert(id.clone());
+            }
         }
         if next.published != self.published {
             next.ports = Arc::new(Ports::of(next.published.values().flat_map(|ports| ports.iter())));
         }
+        next.tunnels = next
+            .tunnels
+            .iter()
+            .filter(|id| routing::is_open_tunnel(view, id))
+            .cloned()
+            .collect();
         let has_tunnel = !next.tunnels.is_empty();
         if (&next.routes, &next.tunnels) != (&self.routes, &self.tunnels)
             || routing::settings_differ(&old.view, view)
