@@ -1,4 +1,4 @@
-//! Safe access to files that images, containers and users wrote: paths that stay inside a root or a volume, the merged layers of a container
+//! Safe access to files that images, containers and users wrote: paths that stay inside a root or a volume, the files of a volume for users, the merged layers of a container
 //! that does not run, archives that are decompressed, read with a bound and unpacked, files that are set aside for a while, the table of mounts, free space,
 //! the folders of data disks, the system's programs, early writeback, and threads for blocking work.
 //!
@@ -8,6 +8,7 @@ pub mod aside;
 pub mod capabilities;
 pub mod compressed;
 pub mod data_disks;
+pub mod file_tree;
 pub mod mounts;
 pub mod program;
 pub mod root;

@@ -48,6 +48,21 @@ pub struct BoardReport {
     pub device_contacts: Option<crate::remote::Contacts>,
 }
 
+/// The Wi-Fi network for a board's card.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct WifiSettings {
+    /// The network's name.
+    #[serde(rename = "SSID")]
+    pub ssid: String,
+    /// Absent for an open network, or to keep the passphrase of the same network.
+    pub passphrase: Option<crate::Hidden<String>>,
+    /// Two letters; absent to keep the card's.
+    pub country: Option<String>,
+}
+
 /// The tasks of a board.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

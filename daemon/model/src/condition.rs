@@ -4,8 +4,10 @@
 //! never stored. Code identifies a condition by its kind and subject, never by its message.
 
 mod kind;
+mod remedy;
 
 pub use kind::ConditionKind;
+pub use remedy::{Remedy, RemedyAction};
 
 use crate::{Node, NodeState, Timestamp, Unfit};
 use serde::{Deserialize, Serialize};
@@ -31,6 +33,8 @@ pub struct Condition {
     pub message: String,
     /// What to do; empty if the message says so.
     pub advice: String,
+    /// The advice as a value; absent if the cluster has no action for it.
+    pub remedy: Option<Remedy>,
     /// True if the subject is a board that gets no new tasks because of it.
     pub blocks_scheduling: bool,
 }
@@ -154,11 +158,12 @@ impl std::fmt::Display for Subject {
 }
 
 impl Condition {
-    /// A condition of this board, with the usual severity of its kind.
+    /// A condition of this board, with the usual severity and remedy of its kind.
     pub fn new(kind: ConditionKind, message: impl Into<String>) -> Self {
         Self {
             kind,
             severity: kind.severity(),
+            remedy: kind.remedy(),
             message: message.into(),
             blocks_scheduling: kind.ailment().is_some() || kind == ConditionKind::BoardDown,
             ..Self::default()
@@ -176,6 +181,26 @@ impl Condition {
     pub fn advise(self, advice: impl Into<String>) -> Self {
         let advice = advice.into();
         Self { advice, ..self }
+    }
+
+    /// The condition with another remedy than the usual one of its kind.
+    #[must_use]
+    pub fn offer(self, action: RemedyAction, target: &str) -> Self {
+        let target = target.to_owned();
+        Self {
+            remedy: Some(Remedy { action, target }),
+            ..self
+        }
+    }
+
+    /// The condition as a hint without a remedy, for a state that ends by itself.
+    #[must_use]
+    pub fn passing(self) -> Self {
+        Self {
+            severity: Severity::Hint,
+            remedy: None,
+            ..self
+        }
     }
 
     /// The condition with the time at which it began.

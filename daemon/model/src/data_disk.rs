@@ -72,6 +72,8 @@ pub struct DataDisk {
     pub message: String,
     /// Its partitions and file systems, in words; empty for a blank disk.
     pub contents: Vec<String>,
+    /// Its file systems from which files can be copied into a volume.
+    pub readable: Vec<ReadablePartition>,
     /// The volumes that have files on it.
     pub volumes: Vec<String>,
     /// True if it has a backup repository. It then gets only the volumes that users put there.
@@ -80,6 +82,35 @@ pub struct DataDisk {
     pub consent: Option<String>,
     /// Its health.
     pub health: DiskHealth,
+}
+
+/// A file system on a disk that is no data disk.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct ReadablePartition {
+    /// The file system's UUID or serial number.
+    #[serde(rename = "ID")]
+    pub id: String,
+    /// The kernel's name, such as `sda1`.
+    pub device: String,
+    /// Such as `exfat`.
+    pub file_system: String,
+    /// The file system's label; empty if it has none.
+    pub label: String,
+    /// Its size in bytes.
+    pub size: u64,
+}
+
+impl ReadablePartition {
+    /// Its label, or else its device.
+    pub fn name(&self) -> &str {
+        if self.label.is_empty() {
+            &self.device
+        } else {
+            &self.label
+        }
+    }
 }
 
 /// The state of a disk.

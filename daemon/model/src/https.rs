@@ -7,6 +7,8 @@ use serde_with::skip_serializing_none;
 
 /// The path at which the web page offers the local authority's certificate, without sign-in.
 pub const AUTHORITY_PATH: &str = "/routes-authority.crt";
+/// The path that the proxy answers itself for every route. By it, the page finds out whether the browser trusts a route's certificate.
+pub const PROBE_PATH: &str = "/.well-known/bramble/probe";
 /// The directory of the default ACME server.
 pub const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 /// The domains that the local authority can vouch for. No public authority certifies names in them.

@@ -72,6 +72,7 @@ pub mod json;
 pub mod kernel;
 mod key_rotation;
 mod lan;
+mod last_known;
 mod last_message;
 mod list_reader;
 pub mod local;
@@ -113,16 +114,19 @@ pub mod trust;
 mod update;
 pub mod volume;
 mod volume_driver;
+mod volume_files;
 pub mod wireguard;
 
 pub use access::*;
 pub use app::*;
 pub use app_update::*;
 pub use backoff::Backoff;
-pub use board::{Ailment, BoardReport, BoardSeen, BoardState, BoardSystem, BoardTasks, Unfit};
+pub use board::{Ailment, BoardReport, BoardSeen, BoardState, BoardSystem, BoardTasks, Unfit, WifiSettings};
 pub use checkup::*;
 pub use cluster::*;
-pub use condition::{Condition, ConditionKind, Severity, Subject, SubjectKind, first_names};
+pub use condition::{
+    Condition, ConditionKind, Remedy, RemedyAction, Severity, Subject, SubjectKind, first_names,
+};
 pub use config::*;
 pub use container::*;
 pub use container_id::{container_id, is_short_id};
@@ -151,6 +155,7 @@ pub use jiff::Timestamp;
 pub use kernel::{CAPABILITIES, ULIMITS, capability, is_namespaced, signal};
 pub use key_rotation::{JoinKeyUpdate, KeyStatus, NodeKeyStatus, ReplacedJoinKey};
 pub use lan::*;
+pub use last_known::{KnownApp, LastKnown};
 pub use last_message::LastMessage;
 pub use list_reader::ListReader;
 pub use local::*;
@@ -186,6 +191,7 @@ pub use trust::TrustedWorkers;
 pub use update::*;
 pub use volume::*;
 pub use volume_driver::VolumeDriver;
+pub use volume_files::*;
 pub use wireguard::{NoWireguardKey, WireguardKey, WireguardPair};
 
 /// Labels: what a user wrote beside an object, sorted by key.

@@ -143,6 +143,8 @@ pub enum OperationSpec {
     RestoreCluster(RestoreCluster),
     /// Installs a new system on all boards.
     UpdateSystem(UpdateSystem),
+    /// Copies a disk's files into a volume.
+    Import(crate::Import),
 }
 
 impl OperationSpec {
@@ -155,6 +157,7 @@ impl OperationSpec {
             Self::Restore(spec) => std::slice::from_ref(&spec.volume),
             Self::RestoreLost(spec) => std::slice::from_ref(&spec.volume),
             Self::RestoreApp(spec) => &spec.volumes,
+            Self::Import(spec) => std::slice::from_ref(&spec.volume),
             Self::Backup(_)
             | Self::CheckBackups
             | Self::UpdateApp(_)

@@ -34,6 +34,7 @@ mod host_options;
 mod image_change;
 mod label_options;
 pub mod network_options;
+pub mod owner_settings;
 mod placement;
 mod references;
 mod replicated_volume;

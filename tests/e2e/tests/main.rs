@@ -34,6 +34,7 @@ mod docker_engine;
 mod doctor;
 mod encrypted;
 mod faults;
+mod files;
 mod fire;
 mod floating;
 mod formation;

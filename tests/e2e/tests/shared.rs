@@ -2,10 +2,10 @@
 
 use crate::{
     any_board, bad_input, clocks, container_networks, container_settings, containers,
-    containers_of_all_boards, devices, disks, docker_engine, handover, hardware, large_objects, leftovers,
-    logs, names, networks, orchestration, page_address, page_addresses, page_lost, page_roles, page_shell,
-    page_size, page_slow, page_stacks, prune, quickstart, reasons, registry, secrets_configs, shims, stacks,
-    standalone,
+    containers_of_all_boards, devices, disks, docker_engine, files, handover, hardware, large_objects,
+    leftovers, logs, names, networks, orchestration, page_address, page_addresses, page_lost, page_roles,
+    page_shell, page_size, page_slow, page_stacks, prune, quickstart, reasons, registry, secrets_configs,
+    shims, stacks, standalone,
 };
 use anyhow::Result;
 use bramble_e2e::{manager_and_worker, script, until};
@@ -148,8 +148,9 @@ fn two_boards_keep_what_services_need() -> Result<()> {
 }
 
 #[test]
-fn two_boards_have_secrets_and_private_images() -> Result<()> {
+fn two_boards_have_secrets_private_images_and_files() -> Result<()> {
     let lab = &Lab::up("private", 2)?;
+    lab.part("files", || files::files_go_into_a_volume_and_come_back(lab))?;
     lab.part("secrets and configs", || {
         secrets_configs::services_read_secrets_and_configs(lab)
     })?;

@@ -10,6 +10,7 @@ mod context;
 mod device;
 mod disk;
 mod doctor;
+mod files;
 mod history;
 mod https;
 mod operation;
@@ -115,6 +116,16 @@ pub enum Command {
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
     },
+    /// List, upload and download the files in volumes; put one back from a backup; copy from a USB disk.
+    #[command(after_help = files::EXAMPLES)]
+    Files {
+        /// The subcommand.
+        #[command(subcommand)]
+        command: files::Command,
+        /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
+        #[arg(long, value_name = "SOCKET", global = true)]
+        api: Option<PathBuf>,
+    },
     /// List the boards' disks, and use USB or NVMe disks for volumes and backups.
     #[command(after_help = disk::EXAMPLES)]
     Disk {
@@ -181,6 +192,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         Command::Alert { command, api } => runtime.block_on(Box::pin(alert::run(command, &find(api)?))),
         Command::App { command, api } => runtime.block_on(Box::pin(app::run(command, &find(api)?))),
         Command::Disk { command, api } => runtime.block_on(Box::pin(disk::run(command, &find(api)?))),
+        Command::Files { command, api } => runtime.block_on(Box::pin(files::run(command, &find(api)?))),
         Command::Takeover(asked) => runtime.block_on(Box::pin(takeover::run(asked))),
         Command::History(options) => runtime.block_on(Box::pin(history::run(options))),
         Command::Doctor(options) => runtime.block_on(Box::pin(doctor::run(options))),

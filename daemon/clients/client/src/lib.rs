@@ -149,6 +149,14 @@ impl ApiClient {
         self.send(request(call.method, &call.uri, call.body)?).await
     }
 
+    /// Makes a call whose answer's headers matter.
+    ///
+    /// # Errors
+    /// The API's error, or 503 without an answer.
+    pub async fn answer<T>(&self, call: Call<T>) -> Result<Response<Body>, Error> {
+        self.respond(request(call.method, &call.uri, call.body)?).await
+    }
+
     /// Starts a `GET` whose answer's headers matter.
     ///
     /// # Errors

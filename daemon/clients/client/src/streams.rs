@@ -6,7 +6,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
-use http::{Extensions, HeaderValue, header};
+use http::{Extensions, HeaderValue, Request, header};
 use model::api::Call;
 use model::errdefs::Error;
 use serde::de::DeserializeOwned;
@@ -19,7 +19,7 @@ const MAX_LINE: usize = 64 << 10;
 /// A body to be sent.
 #[derive(Default)]
 pub struct Upload {
-    size: u64,
+    size: Option<u64>,
     body: Body,
 }
 
@@ -27,7 +27,7 @@ impl Upload {
     /// These bytes.
     pub fn bytes(body: Vec<u8>) -> Self {
         Self {
-            size: body.len() as u64,
+            size: Some(body.len() as u64),
             body: body.into(),
         }
     }
@@ -42,7 +42,30 @@ impl Upload {
             std::io::Result::Ok(piece)
         });
         let body = Body::from_stream(pieces);
-        Self { size, body }
+        Self {
+            size: Some(size),
+            body,
+        }
+    }
+
+    /// The body of another request or response.
+    pub fn stream(body: Body) -> Self {
+        Self { size: None, body }
+    }
+
+    fn request<T>(self, call: &Call<T>) -> Result<Request<Body>, Error> {
+        let mut request = request(call.method, &call.uri, None)?;
+        let headers = request.headers_mut();
+        headers.insert(
+            header::CONTENT_TYPE,
+            HeaderValue::from_static("application/octet-stream"),
+        );
+        headers.extend(
+            self.size
+                .map(|size| (header::CONTENT_LENGTH, HeaderValue::from(size))),
+        );
+        *request.body_mut() = self.body;
+        Ok(request)
     }
 }
 
@@ -57,14 +80,7 @@ impl ApiClient {
         upload: Upload,
         mut line: impl FnMut(&[u8]),
     ) -> Result<(), Error> {
-        let mut request = request(call.method, &call.uri, None)?;
-        let headers = request.headers_mut();
-        headers.insert(
-            header::CONTENT_TYPE,
-            HeaderValue::from_static("application/octet-stream"),
-        );
-        headers.insert(header::CONTENT_LENGTH, upload.size.into());
-        *request.body_mut() = upload.body;
+        let request = upload.request(&call)?;
         let (mut pieces, mut kept) = (self.send(request).await?.into_data_stream(), Vec::new());
         while let Some(piece) = pieces.next().await {
             for byte in piece.map_err(crate::unavailable)? {
@@ -76,6 +92,16 @@ impl ApiClient {
             }
         }
         Ok(())
+    }
+
+    /// Sends a request with an upload as its body, and parses the reply.
+    ///
+    /// # Errors
+    /// The API's error, or 503 if the transport fails.
+    pub async fn put<T: DeserializeOwned>(&self, call: Call<T>, upload: Upload) -> Result<T, Error> {
+        let answer = crate::read(self.send(upload.request(&call)?).await?).await?;
+        serde_json::from_slice(&answer)
+            .map_err(|error| Error::Internal(format!("parsing the response to {}: {error}", call.uri)))
     }
 
     /// Sends a request for long work, and parses the response's last line.

@@ -7,5 +7,7 @@
 pub mod backup;
 pub mod context;
 pub mod device;
+pub mod files;
+pub mod shutdown;
 pub mod update;
 pub mod volume;

@@ -41,6 +41,7 @@ pub mod founding;
 pub mod history;
 pub mod image_names;
 pub mod key_rotation;
+pub mod last_known;
 pub mod leader_steps;
 pub mod local_volumes;
 mod name_conflict;

@@ -81,6 +81,7 @@ fn format_of_operation(operation: &Operation) -> Format {
     let progress = operation.status.app.as_ref();
     let is_of_later_kind = match &operation.spec {
         OperationSpec::Rehearse(_)
+        | OperationSpec::Import(_)
         | OperationSpec::RestoreLost(_)
         | OperationSpec::RestoreCluster(_)
         | OperationSpec::UpdateSystem(_) => true,

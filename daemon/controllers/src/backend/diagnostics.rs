@@ -47,6 +47,10 @@ async fn on_card<T: Send + 'static>(
 
 #[async_trait]
 impl Diagnostics for Backend {
+    async fn last_known(&self) -> Result<model::LastKnown, Error> {
+        self.by_own_store().await
+    }
+
     async fn history(&self, filter: HistoryFilter) -> Result<HistoryPage, Error> {
         let history = self.history.clone();
         on_card(&self.turns.reading, READ_TIMEOUT, move || history.read(&filter)).await

@@ -27,6 +27,17 @@ impl Hardware for Backend {
         self.act_on_disk(disk, action).await
     }
 
+    async fn set_wifi(&self, wifi: model::WifiSettings) -> Result<(), Error> {
+        let missing = || {
+            Error::Unimplemented(
+                "this machine has no card with bramble.toml: set up its network yourself".to_owned(),
+            )
+        };
+        let card = self.node.config.card.clone().ok_or_else(missing)?;
+        let written = tokio::task::spawn_blocking(move || appliance::wifi::set(&card, wifi));
+        written.await.map_err(Error::internal)?
+    }
+
     async fn shut_down(&self) -> Result<(), Error> {
         let paths = self.node.installer.paths().clone();
         if !tokio::fs::try_exists(paths.release()).await.unwrap_or(false) {

@@ -6,6 +6,7 @@
 //! ```
 
 mod followers;
+mod import;
 mod on_leader;
 mod receive;
 pub mod runner;

@@ -181,6 +181,7 @@ impl Backend {
                     .await
             }
             Action::System(step) => Box::pin(self.perform_system_step(context, step)).await,
+            Action::Import(import) => Box::pin(self.import(context, import)).await,
             Action::RemoveVolumes(volumes) => self.remove_volumes(volumes).await,
             Action::CreateReplicated(..)
             | Action::RemoveReplicated(_)

@@ -25,3 +25,4 @@ pub mod slots;
 pub mod system;
 pub mod trials;
 pub mod watchdog;
+pub mod wifi;

@@ -36,6 +36,7 @@ mod remove_secret;
 mod settings;
 mod typing;
 mod values;
+mod wifi;
 
 pub use files::{AUTHORIZED_KEYS, Facts, LOCALTIME, NETWORKS, SystemFile, WIFI, ZONES, effective, files};
 pub use fill_in::fill_in;
@@ -45,3 +46,4 @@ pub use name::{host_name, short_serial};
 pub use problem::{Problem, plain};
 pub use read::{MAX_SIZE, Reading, read, read_bytes, text_of};
 pub use remove_secret::{CardSecret, WithoutSecret, remove_secret};
+pub use wifi::with_wifi;

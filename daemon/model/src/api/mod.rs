@@ -15,9 +15,10 @@ use crate::remote::{NewDevice, RemoteStatus};
 use crate::settings::login::RegistryLogin;
 use crate::{
     AppStatus, BoardReport, BundleManifest, ClientCredentials, Condition, ContextRequest, DataDisk,
-    Deployment, DeploymentReview, DiscoverySource, DiskAction, DiskList, FloatingStatus, Grant, HistoryPage,
-    ImageUpdateStatus, KeyStatus, LocalVolume, Operation, OperationId, OperationSpec, RestoreClusterRequest,
-    Secret, SecretSpec, TakeoverStatus,
+    Deployment, DeploymentReview, DiscoverySource, DiskAction, DiskList, FileChange, FileListing,
+    FloatingStatus, Grant, HistoryPage, ImageUpdateStatus, KeyStatus, LastKnown, LocalVolume, Operation,
+    OperationId, OperationSpec, RestoreClusterRequest, Secret, SecretSpec, TakeoverStatus, UploadStatus,
+    WifiSettings,
 };
 use call::routes;
 use serde_json::Value;
@@ -47,6 +48,10 @@ routes! {
     Admin POST "/bramble/nodes/{id}/restart" restart(id) -> ();
     /// Shuts a board down.
     Admin POST "/bramble/nodes/{id}/shutdown" shut_down(id) -> ();
+    /// Writes a Wi-Fi network to a board's card. The board uses it from its next start.
+    Admin PUT "/bramble/nodes/{id}/wifi" set_wifi(id) with (WifiSettings) -> ();
+    /// The managers that do not answer, and the apps in this manager's own store. It needs no leader.
+    View GET "/bramble/board/last-known" last_known() -> LastKnown;
     /// Whether the board can take over from the only manager. It needs no leader.
     View GET "/bramble/takeover" takeover_status() -> TakeoverStatus;
     /// Makes this standby the manager, and returns the status from before.
@@ -115,6 +120,19 @@ routes! {
     Admin POST "/bramble/board/disks/{disk}" change_disk(disk) with (DiskAction) -> ();
     /// Acts on a disk of a node's board.
     Admin POST "/bramble/nodes/{id}/disks/{disk}" change_node_disk(id, disk) with (DiskAction) -> ();
+
+    // === Files ===
+
+    /// The entry at a path of a board's volume, and of a folder the next 500 entries whose names contain `search`. Links are never followed.
+    Admin GET "/bramble/nodes/{id}/files/{volume}" list_files(id, volume; path: &str, after: Option<&str>, search: Option<&str>) -> FileListing;
+    /// Makes a folder, or renames or deletes an entry.
+    Admin POST "/bramble/nodes/{id}/files/{volume}" change_files(id, volume) with (FileChange) -> ();
+    /// The bytes of a file.
+    Admin GET "/bramble/nodes/{id}/files/{volume}/content" read_file(id, volume; path: &str) -> Value;
+    /// Writes the body at `offset`, and puts the file in place once it has `size` bytes. Without `offset`, only the status. `replace` is `any`, or the time of the file to replace.
+    Admin PUT "/bramble/nodes/{id}/files/{volume}/content" write_file(id, volume; path: &str, size: Option<u64>, modified: &str, offset: Option<u64>, replace: Option<&str>) -> UploadStatus;
+    /// A listing of a readable partition. The disk is never written to.
+    Admin GET "/bramble/nodes/{id}/partitions/{partition}" list_partition(id, partition; path: &str, after: Option<&str>) -> FileListing;
 
     // === Backups ===
 

@@ -24,6 +24,12 @@ admin POST /bramble/board/restart | As `/bramble/nodes/{id}/restart`, for the bo
 admin POST /bramble/board/shutdown | As `/bramble/nodes/{id}/shutdown`, for the board that is asked.
 admin POST /bramble/board/update | As `/bramble/nodes/{id}/update`, for the board that is asked.
 admin POST /bramble/board/bundle | As `/bramble/nodes/{id}/bundle`, for the board that is asked.
+admin PUT /bramble/board/wifi | As `/bramble/nodes/{id}/wifi`, for the board that is asked.
+admin GET /bramble/board/files/{volume} | As `/bramble/nodes/{id}/files/{volume}`, for the board that is asked.
+admin POST /bramble/board/files/{volume} | As `/bramble/nodes/{id}/files/{volume}`, for the board that is asked.
+admin GET /bramble/board/files/{volume}/content | As `/bramble/nodes/{id}/files/{volume}/content`, for the board that is asked.
+admin PUT /bramble/board/files/{volume}/content | As `/bramble/nodes/{id}/files/{volume}/content`, for the board that is asked.
+admin GET /bramble/board/partitions/{partition} | As `/bramble/nodes/{id}/partitions/{partition}`, for the board that is asked.
 admin POST /bramble/nodes/{id}/backup | As `/bramble/board/backup`, on a node's board.
 view GET /bramble/nodes/{node}/containers/{id}/json | Docker's route, for a task's container on any board.
 view GET /bramble/nodes/{node}/containers/{id}/stats | Docker's route, for a task's container on any board.
@@ -72,7 +78,7 @@ fn operation(role: AccessRole, path: &str, details: &Details) -> Value {
         let (kind, is_required) = match *kind {
             "&str" => ("string", true),
             "Option<&str>" => ("string", false),
-            "Option<usize>" => ("integer", false),
+            "Option<usize>" | "Option<u64>" => ("integer", false),
             "bool" => ("boolean", false),
             other => panic!("add the type {other}"),
         };

@@ -71,6 +71,8 @@ pub enum Action {
     RemoveNodes(Vec<NodeId>),
     /// Works on the board's system.
     System(SystemStep),
+    /// Copies the files of a disk that the volume still lacks.
+    Import(crate::Import),
 }
 
 /// Volumes whose files are copied.

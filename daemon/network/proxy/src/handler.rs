@@ -73,6 +73,9 @@ pub async fn answer(site: &Site, client: &Arc<Client>, request: Request<Incoming
     if !visitor.is_tls && !visitor.is_on_lan && site.certificates.of(&name).is_some() {
         return to_https(&name, &head);
     }
+    if head.uri.path() == model::https::PROBE_PATH {
+        return text(StatusCode::OK, "");
+    }
     let open_paths = site.open_paths(&name);
     if open_paths.is_some_and(|open| !site.sign_in.admits(&name, open, visitor, &mut head)) {
         return Box::pin(site.sign_in.answer(&name, visitor, &head, body)).await;

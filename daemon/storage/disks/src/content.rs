@@ -3,7 +3,7 @@
 use crate::blocking;
 use crate::device::{Device, Partition, printable};
 use fsutil::program;
-use model::size_in_words;
+use model::{ReadablePartition, size_in_words};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::Read as _;
 use std::time::Duration;
@@ -20,6 +20,7 @@ pub(crate) struct Content {
     pub partitions: Vec<Partition>,
     /// For the user.
     pub lines: Vec<String>,
+    pub readable: Vec<ReadablePartition>,
     pub identity: Option<Identity>,
     /// Differs for another disk, after the disk was plugged in again, and after a file system on it was mounted for writing.
     pub digest: String,
@@ -55,6 +56,16 @@ impl Signature {
                 .strip_prefix(PARTITION_PREFIX)?
                 .to_owned(),
             partition,
+        })
+    }
+
+    fn readable(&self, device: &str, size: u64) -> Option<ReadablePartition> {
+        Some(ReadablePartition {
+            id: self.get("UUID")?,
+            device: device.to_owned(),
+            file_system: self.get("TYPE").filter(|kind| crate::reading::has_driver(kind))?,
+            label: self.get("LABEL").unwrap_or_default(),
+            size,
         })
     }
 
@@ -97,6 +108,9 @@ pub(crate) async fn read(device: &Device) -> Result<Content, String> {
     (plug, device.size).hash(&mut digest);
     let (signature, is_blank) = probe(&whole, &mut digest).await?;
     if partitions.is_empty() && (!is_blank || signature.get("TYPE").is_some()) {
+        content
+            .readable
+            .extend(signature.readable(&device.name, device.size));
         let table = signature
             .get("PTTYPE")
             .map(|table| format!("a partition table ({table})"));
@@ -111,6 +125,11 @@ pub(crate) async fn read(device: &Device) -> Result<Content, String> {
     for (node, partition) in partitions {
         let (signature, is_blank) = probe(&node, &mut digest).await?;
         content.identity = signature.identity(node).filter(|_| is_single);
+        if content.identity.is_none() {
+            content
+                .readable
+                .extend(signature.readable(&partition.name, partition.size));
+        }
         let unknown = || {
             if is_blank {
                 "no file system"

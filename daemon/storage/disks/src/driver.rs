@@ -231,6 +231,7 @@ impl Driver {
         self.content = None;
         let content = content::read(&self.device).await?;
         self.status.contents.clone_from(&content.lines);
+        self.status.readable.clone_from(&content.readable);
         self.status.name = content.identity.as_ref().map(|identity| identity.name.clone());
         self.content = Some((content, written));
         Ok(())

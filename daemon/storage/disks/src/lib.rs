@@ -5,6 +5,7 @@
 //!               │        ├─ device, content, smart: what the disk is
 //!               │        ├─ format
 //!               │        └─ mount
+//!               ├─ reading: other disks, whose files users copy
 //!               └─ known: the disks that the board has used
 //! ```
 //! A data disk has a GPT with one ext4 partition. The partition's name has the cluster's id, and the file system's UUID gives the disk's name, so a board
@@ -21,6 +22,7 @@ mod format;
 mod hotplug;
 mod known;
 mod mount;
+mod reading;
 mod rules;
 mod smart;
 
@@ -84,6 +86,7 @@ struct Shared {
     claimed: Mutex<BTreeSet<String>>,
     /// See [`Disks::take_interrupted`].
     interrupted: Mutex<BTreeSet<String>>,
+    reading: reading::Mounted,
 }
 
 /// Runs work that may block, and fails with a message for the user.
@@ -106,6 +109,7 @@ impl Disks {
             drivers: Mutex::default(),
             claimed: Mutex::default(),
             interrupted: Mutex::default(),
+            reading: reading::Mounted::default(),
         }));
         let events = hotplug::Events::listen();
         let shared = this.0.clone();

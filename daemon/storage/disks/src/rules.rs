@@ -6,8 +6,8 @@ use crate::device::Activity;
 use crate::known::Record;
 use fsutil::space::Space;
 use model::{
-    Condition, ConditionKind, DataDisk, DiskAction, DiskState, LocalVolume, Severity, first_names,
-    size_in_words,
+    Condition, ConditionKind, DataDisk, DiskAction, DiskState, LocalVolume, RemedyAction, Severity,
+    first_names, size_in_words,
 };
 use std::collections::BTreeSet;
 
@@ -105,18 +105,26 @@ fn state_condition(disk: &DataDisk) -> Option<Condition> {
         .with_severity(Severity::Critical)
         .advise(format!(
             "check its cable and power, then plug it in again, or run bramble disk use {id}"
-        )),
+        ))
+        .offer(RemedyAction::UseDisk, id),
         DiskState::Busy => missing(&format!("is busy ({})", disk.message)).with_severity(Severity::Hint),
         DiskState::Ejected if disk.device.is_some() => missing("was ejected")
             .with_severity(Severity::Hint)
-            .advise(format!("unplug it, or run bramble disk use {id}")),
-        DiskState::Ejected => missing("was ejected").with_severity(Severity::Hint).advise(plug),
-        DiskState::Missing => missing("is missing").advise(plug),
+            .advise(format!("unplug it, or run bramble disk use {id}"))
+            .offer(RemedyAction::UseDisk, id),
+        DiskState::Ejected => missing("was ejected")
+            .with_severity(Severity::Hint)
+            .advise(plug)
+            .offer(RemedyAction::ForgetDisk, id),
+        DiskState::Missing => missing("is missing")
+            .advise(plug)
+            .offer(RemedyAction::ForgetDisk, id),
         _ => missing(&format!(
             "is plugged in, but can't be used ({})",
             disk.state.as_str()
         ))
-        .advise(format!("run bramble disk use {id}")),
+        .advise(format!("run bramble disk use {id}"))
+        .offer(RemedyAction::UseDisk, id),
     })
 }
 

@@ -23,6 +23,7 @@
 //!          ├─ restore, transfers, moved (volumes that come, and that go), move_decisions
 //!          ├─ inventory (what the leader knows of them)
 //!          ├─ places (the card, and data disks)
+//!          ├─ files (for users who browse them)
 //!          ├─ held (names that containers wait for)
 //!          └─ mount (for a container: device, fill)
 //! ```
@@ -30,6 +31,7 @@
 pub mod backup_groups;
 mod create;
 mod device;
+mod files;
 mod fill;
 mod held;
 mod inventory;
@@ -47,6 +49,7 @@ mod transfers;
 mod uses;
 
 pub use create::NewVolume;
+pub use files::VolumeFiles;
 pub use places::prepare_disk;
 pub use transfers::{Journal, Side};
 pub use uses::{TASK_FILE, Use, anonymous_id};
@@ -66,6 +69,9 @@ use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
 const MOUNTS: usize = 8;
 /// Volumes that are filled at the same time.
 const FILLS: usize = 4;
+
+/// Requests of users that work on files at the same time.
+const FILE_REQUESTS: usize = 8;
 
 /// Errors of getting, creating or removing a volume.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -135,6 +141,8 @@ struct Shared {
     remote_threads: ThreadPool,
     /// For filling the others.
     local_threads: ThreadPool,
+    /// For the files that users browse: a disk or a server may hang.
+    file_threads: ThreadPool,
     /// Notified when a volume is made or removed.
     changed: Notify,
     /// Notified when a removed task leaves an anonymous volume.
@@ -185,6 +193,7 @@ impl Volumes {
                 acquired: Mutex::default(),
                 remote_threads: ThreadPool::new("volume mounts", MOUNTS),
                 local_threads: ThreadPool::new("volume initializations", FILLS),
+                file_threads: ThreadPool::new("file requests", FILE_REQUESTS),
                 changed: Notify::new(),
                 left: Notify::new(),
             }),

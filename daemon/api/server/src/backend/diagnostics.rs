@@ -22,6 +22,8 @@ pub enum Checkup {
 /// What this board knows of the past, and what it can measure.
 #[async_trait]
 pub trait Diagnostics: Send + Sync {
+    /// The cluster by this manager's own store, and the managers that do not answer.
+    async fn last_known(&self) -> Result<model::LastKnown, Error>;
     /// The entries on this board's card.
     async fn history(&self, filter: HistoryFilter) -> Result<HistoryPage, Error>;
     /// The leader's entries that follow the one with this id, for a board that keeps a copy.

@@ -13,6 +13,8 @@ pub trait Hardware: Send + Sync {
     async fn disks(&self) -> Vec<DataDisk>;
     /// Carries out a request about the disk with this name or device.
     async fn change_disk(&self, disk: &str, action: DiskAction) -> Result<(), Error>;
+    /// Writes a Wi-Fi network to the board's card.
+    async fn set_wifi(&self, wifi: model::WifiSettings) -> Result<(), Error>;
     /// Reboots the board.
     async fn restart(&self) -> Result<(), Error>;
     /// Switches the board off in a few seconds, in which it still passes the same request on to other boards.

@@ -3,6 +3,7 @@
 pub mod backups;
 pub mod diagnostics;
 mod facts;
+pub mod files;
 pub mod hardware;
 pub mod operations;
 mod requests;
@@ -35,7 +36,7 @@ pub type RegistryAuth = Hidden<String>;
 /// Everything that the Engine API needs from the rest of the daemon. The store is read and changed through [`containers::Cluster`].
 #[async_trait]
 pub trait Backend:
-    Peers + containers::Cluster + Swarm + Diagnostics + Hardware + Updates + Backups + Operations
+    Peers + containers::Cluster + Swarm + Diagnostics + Hardware + Updates + Backups + Operations + files::Files
 {
     /// This board's containers and images.
     fn runtime(&self) -> Arc<dyn LocalRuntime>;

@@ -7,6 +7,7 @@ mod container_sizes;
 pub(crate) mod diagnostics;
 mod disks;
 mod events;
+mod files;
 mod floating;
 pub(crate) mod images;
 mod info;

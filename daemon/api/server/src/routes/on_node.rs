@@ -3,14 +3,17 @@
 
 use crate::Error;
 use crate::peers::proxy;
-use crate::routes::{backups, diagnostics, disks, operations, updates};
+use crate::routes::{backups, diagnostics, disks, files, operations, updates};
 use crate::state::ApiState;
+use axum::Json;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use axum::routing::{any, post};
+use axum::routing::{any, get, post, put};
+use httpd::body::JsonBody;
 use httpd::{HttpError, parse_uri};
+use model::{LastKnown, WifiSettings};
 use tower::ServiceExt as _;
 
 /// The routes of this board, and the same for any other.
@@ -18,6 +21,13 @@ pub(crate) fn routes() -> Router<ApiState> {
     of_this_board()
         .route("/bramble/nodes/{id}/blink", post(answer))
         .route("/bramble/nodes/{id}/disks/{disk}", post(answer))
+        .route("/bramble/nodes/{id}/files/{volume}", get(answer).post(answer))
+        .route(
+            "/bramble/nodes/{id}/files/{volume}/content",
+            get(answer).put(answer),
+        )
+        .route("/bramble/nodes/{id}/partitions/{partition}", get(answer))
+        .route("/bramble/nodes/{id}/wifi", put(answer))
         .route("/bramble/nodes/{id}/checkup", post(answer))
         .route("/bramble/nodes/{id}/restart", post(answer))
         .route("/bramble/nodes/{id}/shutdown", post(answer))
@@ -32,7 +42,10 @@ fn of_this_board() -> Router<ApiState> {
         .route("/bramble/board/blink", post(blink))
         .route("/bramble/board/restart", post(restart))
         .route("/bramble/board/shutdown", post(shut_down))
+        .route("/bramble/board/wifi", put(set_wifi))
+        .route("/bramble/board/last-known", get(last_known))
         .merge(disks::routes())
+        .merge(files::routes())
         .merge(diagnostics::routes())
         .merge(updates::routes())
         .merge(backups::routes())
@@ -73,4 +86,16 @@ async fn restart(State(state): State<ApiState>) -> Result<StatusCode, HttpError>
 async fn shut_down(State(state): State<ApiState>) -> Result<StatusCode, HttpError> {
     state.backend.shut_down().await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+async fn set_wifi(
+    State(state): State<ApiState>,
+    JsonBody(wifi): JsonBody<WifiSettings>,
+) -> Result<StatusCode, HttpError> {
+    state.backend.set_wifi(wifi).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn last_known(State(state): State<ApiState>) -> Result<Json<LastKnown>, HttpError> {
+    Ok(Json(state.backend.last_known().await?))
 }

@@ -18,6 +18,7 @@ impl Check {
         choices: Choices,
     ) -> Result<(), Error> {
         self.cluster.add_external_configs(api, &self.wanted).await?;
+        self.keep_settings();
         let conflicts = conflicts::conflicts(app, &self.source.file, &self.wanted, &self.cluster);
         self.problems.extend(conflicts);
         let empty = empty_cluster();
@@ -64,6 +65,21 @@ impl Check {
             self.problems.extend(found.into_iter().flatten());
         }
         Ok(())
+    }
+
+    fn keep_settings(&mut self) {
+        for service in &mut self.wanted.services {
+            let current = self.cluster.service(&service.spec.name);
+            let kept = current.map(|current| spec::owner_settings::keep(&current.spec, &mut service.spec));
+            if let Some(kept) = kept.filter(|kept| !kept.is_empty()) {
+                let text = format!(
+                    "{}: these settings from the web page stay until the file changes them: {}.",
+                    service.key,
+                    kept.join(", ")
+                );
+                self.problems.push(Problem::new(Severity::Note, None, text));
+            }
+        }
     }
 
     async fn choose_images(&mut self, registries: &ApiClient, choices: Choices) {

@@ -13,6 +13,8 @@ pub(super) struct Entry {
     pub host: &'static str,
     /// The default of `PORT`.
     pub port: u16,
+    /// The question for `PORT`.
+    pub port_label: &'static str,
     /// A line for each step.
     pub steps: &'static str,
 }
@@ -30,6 +32,7 @@ macro_rules! files {
             docs: "",
             host: "",
             port: 0,
+            port_label: "Port",
             steps: "",
         }
     };
@@ -284,6 +287,7 @@ const TOOLS: &[Entry] = &[
         docs: "https://docs.gitea.com/",
         host: "git",
         port: 2222,
+        port_label: "Port for Git over SSH",
         steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.\n\
             Git over SSH uses port ${PORT}.",
         ..files!("gitea")

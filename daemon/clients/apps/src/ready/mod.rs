@@ -168,6 +168,13 @@ pub fn search(words: &str) -> Vec<Ready> {
     found
 }
 
+/// The makers' name for a ready app; any other app's own name.
+pub fn title(name: &str) -> &str {
+    entries()
+        .find(|(_, entry)| entry.name == name)
+        .map_or(name, |(_, entry)| entry.title)
+}
+
 /// A ready app's icon, as SVG.
 pub fn icon(name: &str) -> Option<&'static str> {
     entries()
@@ -203,7 +210,7 @@ impl Ready {
         let (address, port) = (format!("{}.local", entry.host), entry.port.to_string());
         let questions = [
             ("ADDRESS", Kind::Address, "Address", Some(address.as_str())),
-            ("PORT", Kind::Port, "Port", Some(port.as_str())),
+            ("PORT", Kind::Port, entry.port_label, Some(port.as_str())),
             ("USERNAME", Kind::Text, "User name", Some("admin")),
             ("PASSWORD", Kind::Password, "Password", None),
             ("OPEN_SIGNUPS", Kind::Switch, "Anyone may sign up", Some("true")),

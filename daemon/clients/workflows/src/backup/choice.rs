@@ -15,7 +15,10 @@ fn of_volume<'a>(all: &'a [Snapshot], name: &str) -> anyhow::Result<Vec<&'a Snap
 }
 
 /// The backup whose ID has this prefix.
-pub(super) fn by_id<'a>(all: &'a [Snapshot], name: &str, id: &str) -> anyhow::Result<&'a Snapshot> {
+///
+/// # Errors
+/// If no backup of the volume has it, or several do.
+pub fn by_id<'a>(all: &'a [Snapshot], name: &str, id: &str) -> anyhow::Result<&'a Snapshot> {
     let mut fitting = of_volume(all, name)?
         .into_iter()
         .filter(|one| one.id.starts_with(id));

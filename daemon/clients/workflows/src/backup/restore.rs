@@ -197,6 +197,30 @@ pub async fn plan_app(
     Ok((spec, found.first().map(|one| (*one).clone()).unwrap_or_default()))
 }
 
+/// The restore of a replicated volume whose copies are all lost.
+///
+/// # Errors
+/// If there is no such volume.
+pub async fn plan_lost(
+    api_client: &ApiClient,
+    name: &str,
+    snapshot: &str,
+) -> anyhow::Result<model::RestoreLost> {
+    let known = volume::replicated(api_client)
+        .await?
+        .into_iter()
+        .find(|known| known.volume.spec.name == name);
+    Ok(model::RestoreLost {
+        volume: name.to_owned(),
+        lost: known
+            .with_context(|| format!("{name} is no replicated volume"))?
+            .volume
+            .id,
+        snapshot: snapshot.to_owned(),
+        ..model::RestoreLost::default()
+    })
+}
+
 fn is_lost(copy: &LocalCopy, nodes: &[Node]) -> bool {
     let node = nodes.iter().find(|node| node.id == copy.node);
     copy.is_unavailable() || node.is_none_or(|node| node.status.state == NodeState::Down)

@@ -15,7 +15,8 @@ fn failed_rehearsal(app: &App) -> Option<Condition> {
     Some(
         Condition::new(ConditionKind::RehearsalFailed, message)
             .about(Subject::new(SubjectKind::App, name, ""))
-            .advise(advice),
+            .advise(advice)
+            .offer(model::RemedyAction::BackUp, name),
     )
 }
 

@@ -3,8 +3,8 @@
 use crate::ClusterView;
 use model::settings::backup::{DAMAGED, FAILED, FOREIGN, LAST, REPOSITORY, SCHEDULE, UNFINISHED};
 use model::{
-    BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, Secret, Subject, Timestamp,
-    first_names, is_being_filled, is_of_rehearsal,
+    BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, RemedyAction, Secret, Subject,
+    Timestamp, first_names, is_being_filled, is_of_rehearsal,
 };
 use spec::Schedule;
 use std::sync::Arc;
@@ -185,15 +185,17 @@ fn of_unsaved_volumes(
     let mut names: Vec<String> = names.cloned().collect();
     names.retain(|name| left_out.iter().all(|(_, names)| !names.contains(name)));
     names.sort();
-    let (text, advice) = match cluster.view.backup_place(place).is_some() {
+    let (text, advice, action) = match cluster.view.backup_place(place).is_some() {
         false => (
             "these volumes have no backup",
             "set up backups with bramble backup init",
+            RemedyAction::SetUpBackups,
         ),
         // Earlier releases did not record their backups.
         true => (
             "no complete backup is recorded for these volumes",
             "run bramble backup",
+            RemedyAction::BackUp,
         ),
     };
     (!names.is_empty()).then(|| {
@@ -202,5 +204,6 @@ fn of_unsaved_volumes(
             format!("{text}{}: {}", place.suffix(), first_names(&names)),
         )
         .advise(advice)
+        .offer(action, "")
     })
 }

@@ -3,7 +3,7 @@
 use crate::ClusterView;
 use crate::nodes::successor_advice;
 use crate::standby;
-use model::{Condition, ConditionKind, Node, NodeState, Severity, Subject, Timestamp, UPDATING};
+use model::{Condition, ConditionKind, Node, NodeState, Subject, Timestamp, UPDATING};
 
 /// The time for which a board that is being updated may be away, in seconds.
 const RESTART_LIMIT: i64 = 15 * 60;
@@ -83,6 +83,6 @@ fn down() -> Condition {
 
 fn restarting() -> Condition {
     Condition::new(ConditionKind::BoardDown, "the board restarts for its update")
-        .with_severity(Severity::Hint)
+        .passing()
         .advise("this takes a few minutes. If the board does not come back, check its console")
 }

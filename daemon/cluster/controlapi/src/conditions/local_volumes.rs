@@ -23,7 +23,7 @@ pub(super) fn waits(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition>
         match wait.advice {
             Some(advice) => condition.advise(advice),
             // The wait ends by itself.
-            None => condition.with_severity(Severity::Hint),
+            None => condition.passing(),
         }
     };
     let waits = data_waits(&cluster.view, &cluster.reports, cluster.now, rng);

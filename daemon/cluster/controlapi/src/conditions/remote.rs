@@ -25,6 +25,7 @@ fn of_address(view: &View) -> Option<Condition> {
             format!("{users} a floating address, and the cluster has none"),
         )
         .advise("set one with bramble address set")
+        .offer(model::RemedyAction::SetAddress, "")
     })
 }
 

@@ -183,5 +183,9 @@ fn paused_update(service: &Service) -> Option<Condition> {
         message => message,
     };
     let condition = Condition::new(ConditionKind::UpdatePaused, message);
-    Some(condition.since(status.started_at).advise(advice))
+    let condition = condition.since(status.started_at).advise(advice);
+    Some(match status.state {
+        UpdateState::Paused => condition.offer(model::RemedyAction::RollBack, ""),
+        _ => condition,
+    })
 }

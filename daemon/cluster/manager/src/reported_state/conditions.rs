@@ -26,6 +26,10 @@ impl ReportedState {
                 .map(|since| clocks::by_our_clock(since, ahead, now)),
             message: shortened(condition.message),
             advice: shortened(condition.advice),
+            remedy: condition.remedy.map(|remedy| model::Remedy {
+                target: shortened(remedy.target),
+                ..remedy
+            }),
             ..condition
         });
         inner.conditions.insert(node.clone(), bounded.collect());

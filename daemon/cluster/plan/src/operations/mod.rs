@@ -8,6 +8,7 @@ pub(crate) mod automatic;
 mod backups;
 mod fire;
 mod followers;
+mod imports;
 mod lost_volumes;
 mod moves;
 mod opening;
@@ -60,6 +61,7 @@ enum Next {
 /// `outcome`: that of the current step, once it has one.
 fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcome>) -> Result<Next, String> {
     match operation.spec.clone() {
+        OperationSpec::Import(spec) => imports::next(operation, spec, outcome),
         OperationSpec::Move(spec) => moves::next(draft, operation, &spec, outcome),
         OperationSpec::MoveReplicated(spec) => replicated_moves::next(draft, operation, &spec, outcome),
         OperationSpec::Replicate(spec) => replicate::next(draft, operation, &spec, outcome),
@@ -81,6 +83,7 @@ fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcom
 /// Undoes an operation's changes in the store, and returns the steps that undo those on boards.
 fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
     match &operation.spec.clone() {
+        OperationSpec::Import(spec) => imports::undo(spec),
         OperationSpec::Move(spec) => moves::undo(draft, operation.status.phase, spec),
         OperationSpec::MoveReplicated(spec) => replicated_moves::undo(draft, spec),
         OperationSpec::Replicate(spec) => replicate::undo(operation, spec),
@@ -131,6 +134,7 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String>
         ));
     }
     match spec {
+        OperationSpec::Import(spec) => imports::check(draft, spec),
         OperationSpec::Move(spec) => moves::check(draft, spec).map(|()| moves::title(draft, spec)),
         OperationSpec::MoveReplicated(spec) => replicated_moves::check(draft, spec),
         OperationSpec::Replicate(spec) => replicate::check(draft, spec),

@@ -3,9 +3,11 @@
 use super::MockBackend;
 use crate::Error;
 use crate::backend::Stream;
+use crate::backend::files::{Files, ListOptions};
 use async_trait::async_trait;
+use bytes::Bytes;
 use futures::StreamExt as _;
-use model::{Volume, VolumeStatus};
+use model::{FileChange, FileListing, FileUpload, UploadStatus, Volume, VolumeStatus};
 
 #[async_trait]
 impl crate::backend::updates::Updates for MockBackend {
@@ -29,14 +31,10 @@ impl crate::backend::updates::Updates for MockBackend {
         let steps = [Ok(Step::Writing(50, said)), Err("LastError: x".to_owned())];
         Ok(Box::pin(futures::stream::iter(steps)))
     }
-    async fn keep_bundle(
-        &self,
-        _: Option<u64>,
-        _: Stream<bytes::Bytes>,
-    ) -> Result<model::BundleManifest, Error> {
+    async fn keep_bundle(&self, _: Option<u64>, _: Stream<Bytes>) -> Result<model::BundleManifest, Error> {
         Err(Error::Invalid("the bundle is refused".into()))
     }
-    async fn kept_bundle(&self) -> Result<Stream<bytes::Bytes>, Error> {
+    async fn kept_bundle(&self) -> Result<Stream<Bytes>, Error> {
         Err(Error::not_found("a bundle"))
     }
     async fn bundle_manifest(&self, url: &str) -> Result<model::BundleManifest, Error> {
@@ -53,6 +51,9 @@ impl crate::backend::updates::Updates for MockBackend {
 
 #[async_trait]
 impl crate::backend::diagnostics::Diagnostics for MockBackend {
+    async fn last_known(&self) -> Result<model::LastKnown, Error> {
+        Ok(model::LastKnown::default())
+    }
     async fn history(&self, _: model::HistoryFilter) -> Result<model::HistoryPage, Error> {
         Ok(model::HistoryPage::default())
     }
@@ -67,6 +68,9 @@ impl crate::backend::diagnostics::Diagnostics for MockBackend {
 #[async_trait]
 impl crate::backend::hardware::Hardware for MockBackend {
     fn blink(&self) {}
+    async fn set_wifi(&self, _: model::WifiSettings) -> Result<(), Error> {
+        Ok(())
+    }
     async fn disks(&self) -> Vec<model::DataDisk> {
         Vec::new()
     }
@@ -123,5 +127,24 @@ impl crate::backend::volumes::Volumes for MockBackend {
             .filter(|volume| wanted(volume))
             .map(|volume| volume.name.clone());
         Ok((names.collect(), 0))
+    }
+}
+
+#[async_trait]
+impl Files for MockBackend {
+    async fn list_files(&self, volume: &str, _: ListOptions) -> Result<FileListing, Error> {
+        Err(Error::not_found(volume))
+    }
+    async fn list_partition(&self, partition: &str, _: ListOptions) -> Result<FileListing, Error> {
+        Err(Error::not_found(partition))
+    }
+    async fn change_files(&self, volume: &str, _: FileChange) -> Result<(), Error> {
+        Err(Error::not_found(volume))
+    }
+    async fn read_file(&self, volume: &str, _: &str) -> Result<(u64, Stream<Bytes>), Error> {
+        Err(Error::not_found(volume))
+    }
+    async fn write_file(&self, volume: &str, _: FileUpload, _: Stream<Bytes>) -> Result<UploadStatus, Error> {
+        Err(Error::not_found(volume))
     }
 }

@@ -1,0 +1,38 @@
+//! The files in this board's volumes, and on its other disks.
+
+use super::Stream;
+use crate::Error;
+use async_trait::async_trait;
+use bytes::Bytes;
+use model::{FileChange, FileListing, FileUpload, UploadStatus};
+
+/// The part of a folder that is listed.
+#[derive(Clone, Debug, Default)]
+pub struct ListOptions {
+    /// The folder or file.
+    pub path: String,
+    /// The cursor of the previous page.
+    pub after: Option<String>,
+    /// A text that all names contain.
+    pub search: String,
+}
+
+/// The files in this board's volumes, and on its other disks.
+#[async_trait]
+pub trait Files: Send + Sync {
+    /// Lists a path of a volume.
+    async fn list_files(&self, volume: &str, options: ListOptions) -> Result<FileListing, Error>;
+    /// Lists a path of a readable partition.
+    async fn list_partition(&self, partition: &str, options: ListOptions) -> Result<FileListing, Error>;
+    /// Changes a volume's entries.
+    async fn change_files(&self, volume: &str, change: FileChange) -> Result<(), Error>;
+    /// The size and the bytes of a file.
+    async fn read_file(&self, volume: &str, path: &str) -> Result<(u64, Stream<Bytes>), Error>;
+    /// Takes one request of an upload.
+    async fn write_file(
+        &self,
+        volume: &str,
+        upload: FileUpload,
+        body: Stream<Bytes>,
+    ) -> Result<UploadStatus, Error>;
+}

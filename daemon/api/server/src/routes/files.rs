@@ -1,0 +1,84 @@
+//! The files in volumes, for `bramble files` and the web page. Docker has no such routes. Each board answers for its own volumes.
+
+use crate::backend::files::ListOptions;
+use crate::state::ApiState;
+use axum::extract::{Path, Request, State};
+use axum::http::header;
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::get;
+use axum::{Json, Router};
+use httpd::body::{ExactJson, incoming, stream};
+use httpd::{HttpError, Query};
+use model::{FileChange, FileListing, FileUpload, UploadStatus};
+
+pub(crate) fn routes() -> Router<ApiState> {
+    Router::new()
+        .route("/bramble/board/files/{volume}", get(list).post(change))
+        .route("/bramble/board/files/{volume}/content", get(read).put(write))
+        .route("/bramble/board/partitions/{partition}", get(list_partition))
+}
+
+fn options(query: &Query) -> ListOptions {
+    ListOptions {
+        path: query.text_or_empty("path").to_owned(),
+        after: query.text("after").map(str::to_owned),
+        search: query.text_or_empty("search").to_owned(),
+    }
+}
+
+async fn list(
+    State(state): State<ApiState>,
+    Path(volume): Path<String>,
+    query: Query,
+) -> Result<Json<FileListing>, HttpError> {
+    Ok(Json(state.backend.list_files(&volume, options(&query)).await?))
+}
+
+async fn list_partition(
+    State(state): State<ApiState>,
+    Path(partition): Path<String>,
+    query: Query,
+) -> Result<Json<FileListing>, HttpError> {
+    Ok(Json(
+        state.backend.list_partition(&partition, options(&query)).await?,
+    ))
+}
+
+async fn change(
+    State(state): State<ApiState>,
+    Path(volume): Path<String>,
+    ExactJson(change): ExactJson<FileChange>,
+) -> Result<(), HttpError> {
+    Ok(state.backend.change_files(&volume, change).await?)
+}
+
+async fn read(
+    State(state): State<ApiState>,
+    Path(volume): Path<String>,
+    query: Query,
+) -> Result<Response, HttpError> {
+    let (size, content) = state
+        .backend
+        .read_file(&volume, query.text_or_empty("path"))
+        .await?;
+    let headers = [
+        (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
+        (header::CONTENT_LENGTH, size.to_string()),
+    ];
+    Ok((headers, stream(content)).into_response())
+}
+
+async fn write(
+    State(state): State<ApiState>,
+    Path(volume): Path<String>,
+    query: Query,
+    request: Request,
+) -> Result<Json<UploadStatus>, HttpError> {
+    let upload = FileUpload::parse(|name| query.text(name))?;
+    Ok(Json(
+        state
+            .backend
+            .write_file(&volume, upload, incoming(request.into_body()))
+            .await?,
+    ))
+}

@@ -1,0 +1,299 @@
+//! `bramble files`: the files in volumes, on whichever board they are.
+
+mod download;
+mod upload;
+
+use crate::operation::carry_out;
+use crate::terminal::{size, table};
+use anyhow::{Context as _, bail, ensure};
+use clap::Subcommand;
+use client::ApiClient;
+use model::{
+    DiskState, FileChange, FileEntry, FileKind, Import, OperationSpec, ReadablePartition, Replace, api,
+};
+use std::path::PathBuf;
+use workflows::backup::{Settings, choice, snapshots};
+use workflows::files::Place;
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  bramble files ls photos:/2026                  list a folder of the volume photos
+  bramble files upload Holidays photos:/2026     copy a folder of this computer to /2026/Holidays
+  bramble files download photos:/2026 .          copy that folder to ./2026
+  bramble files put-back photos:/2026/a.jpg      get one file back from the last backup
+  bramble files import photos:/camera            copy all files of the USB disk in the volume's board
+
+An interrupted upload or import resumes when you repeat the command. New files get the owner of their folder.
+Links are never followed. If several boards have the volume, write BOARD/VOLUME:PATH.";
+
+/// A path in a volume.
+#[derive(Clone)]
+pub struct VolumePath {
+    volume: String,
+    path: String,
+}
+
+fn volume_path(text: &str) -> Result<VolumePath, String> {
+    let (volume, path) = text.split_once(':').unwrap_or((text, ""));
+    model::check_volume_name(volume.rsplit('/').next().unwrap_or(volume))?;
+    Ok(VolumePath {
+        volume: volume.to_owned(),
+        path: format!("/{}", path.trim_matches('/')),
+    })
+}
+
+/// Subcommands of `bramble files`.
+#[derive(Subcommand)]
+pub enum Command {
+    /// List a folder.
+    #[command(after_help = EXAMPLES)]
+    Ls {
+        /// The folder.
+        #[arg(value_name = "VOLUME:PATH", value_parser = volume_path)]
+        folder: VolumePath,
+    },
+    /// Copy files and folders of this computer into a folder of a volume.
+    #[command(after_help = EXAMPLES)]
+    Upload {
+        /// Files and folders.
+        #[arg(required = true, value_name = "FILE")]
+        sources: Vec<PathBuf>,
+        /// The folder; it is made if it is missing.
+        #[arg(value_name = "VOLUME:PATH", value_parser = volume_path)]
+        folder: VolumePath,
+        /// Replace other files of the same names.
+        #[arg(long)]
+        replace: bool,
+    },
+    /// Copy a file or folder of a volume into a folder of this computer.
+    #[command(after_help = EXAMPLES)]
+    Download {
+        /// The file or folder.
+        #[arg(value_name = "VOLUME:PATH", value_parser = volume_path)]
+        source: VolumePath,
+        /// The folder, or - to print a file.
+        #[arg(default_value = ".")]
+        folder: PathBuf,
+        /// Replace other files of the same names.
+        #[arg(long)]
+        replace: bool,
+    },
+    /// Make a folder.
+    #[command(after_help = EXAMPLES)]
+    Mkdir {
+        /// The folder.
+        #[arg(value_name = "VOLUME:PATH", value_parser = volume_path)]
+        folder: VolumePath,
+    },
+    /// Give a file or folder another path in its volume.
+    #[command(after_help = EXAMPLES)]
+    Mv {
+        /// The file or folder.
+        #[arg(value_name = "VOLUME:PATH", value_parser = volume_path)]
+        source: VolumePath,
+        /// Its new path.
+        path: String,
+    },
+    /// Delete a file or folder.
+    #[command(after_help = EXAMPLES)]
+    Rm {
+        /// The file or folder.
+        #[arg(value_name = "VOLUME:PATH", value_parser = volume_path)]
+        entry: VolumePath,
+        /// Also delete a folder that is not empty.
+        #[arg(short, long)]
+        recursive: bool,
+    },
+    /// Copy a file from a backup to its old path, while the apps keep running.
+    #[command(after_help = EXAMPLES)]
+    PutBack {
+        /// The file.
+        #[arg(value_name = "VOLUME:PATH", value_parser = volume_path)]
+        file: VolumePath,
+        /// The backup's ID, from bramble backup ls [default: the last backup].
+        #[arg(long, value_name = "ID")]
+        snapshot: Option<String>,
+        /// Replace the present file.
+        #[arg(long)]
+        replace: bool,
+    },
+    /// Copy from an exFAT, NTFS, FAT or ext4 disk in the volume's board, which is only read.
+    #[command(after_help = EXAMPLES)]
+    Import {
+        /// The folder that gets the files.
+        #[arg(value_name = "VOLUME:PATH", value_parser = volume_path)]
+        folder: VolumePath,
+        /// The partition's label or device, if the board has several.
+        #[arg(long, value_name = "NAME")]
+        partition: Option<String>,
+        /// The folder on the disk whose content is copied.
+        #[arg(long, value_name = "PATH", default_value = "/")]
+        from: String,
+    },
+}
+
+/// A volume, and the client that reaches it.
+struct Remote<'a> {
+    api_client: &'a ApiClient,
+    place: Place,
+}
+
+pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Result<()> {
+    let (Command::Ls { folder: named }
+    | Command::Upload { folder: named, .. }
+    | Command::Download { source: named, .. }
+    | Command::Mkdir { folder: named }
+    | Command::Mv { source: named, .. }
+    | Command::Rm { entry: named, .. }
+    | Command::PutBack { file: named, .. }
+    | Command::Import { folder: named, .. }) = &command;
+    let (place, path) = (Place::find(api_client, &named.volume).await?, named.path.clone());
+    let remote = Remote { api_client, place };
+    let replacing = |replace| if replace { Replace::Any } else { Replace::Nothing };
+    match command {
+        Command::Ls { .. } => remote.list(&path).await,
+        Command::Upload { sources, replace, .. } => {
+            Box::pin(upload::run(&remote, &sources, &path, replacing(replace))).await
+        }
+        Command::Download { folder, replace, .. } => {
+            Box::pin(download::run(&remote, &path, &folder, replace)).await
+        }
+        Command::Mkdir { .. } => remote.change(FileChange::MakeFolder(path)).await,
+        Command::Mv { path: to, .. } => remote.change(FileChange::Rename(path, to)).await,
+        Command::Rm { recursive, .. } => {
+            ensure!(
+                recursive || remote.page(&path, None).await?.entries.is_empty(),
+                "{path} is not empty: add --recursive to delete all that is in it"
+            );
+            remote.change(FileChange::Remove(path)).await
+        }
+        Command::PutBack {
+            snapshot, replace, ..
+        } => Box::pin(remote.put_back(&path, snapshot, replacing(replace))).await,
+        Command::Import { partition, from, .. } => {
+            Box::pin(remote.import(partition.as_deref(), from, path)).await
+        }
+    }
+}
+
+impl Remote<'_> {
+    async fn page(&self, path: &str, after: Option<&str>) -> anyhow::Result<model::FileListing> {
+        Ok(self
+            .api_client
+            .call(api::list_files(
+                &self.place.node,
+                &self.place.volume,
+                path,
+                after,
+                None,
+            ))
+            .await?)
+    }
+
+    /// The entry at a path, and all entries of a folder.
+    async fn entries(&self, path: &str) -> anyhow::Result<(FileEntry, Vec<FileEntry>)> {
+        let mut all = self.page(path, None).await?;
+        while let Some(after) = all.next.take() {
+            let page = self.page(path, Some(&after)).await?;
+            all.entries.extend(page.entries);
+            all.next = page.next;
+        }
+        Ok((all.entry, all.entries))
+    }
+
+    async fn change(&self, change: FileChange) -> anyhow::Result<()> {
+        Ok(self
+            .api_client
+            .call(api::change_files(&self.place.node, &self.place.volume, &change))
+            .await?)
+    }
+
+    async fn list(&self, path: &str) -> anyhow::Result<()> {
+        let (own, entries) = self.entries(path).await?;
+        let row = |entry: FileEntry| {
+            let size = match entry.kind {
+                FileKind::File => size(entry.size),
+                FileKind::Folder => "folder".to_owned(),
+                FileKind::Link => "link".to_owned(),
+                FileKind::Other => "special".to_owned(),
+            };
+            [
+                size,
+                entry.modified.strftime("%Y-%m-%d %H:%M").to_string(),
+                entry.name,
+            ]
+        };
+        let entries = if own.kind == FileKind::Folder {
+            entries
+        } else {
+            vec![own]
+        };
+        println!(
+            "{}",
+            table(
+                ["SIZE", "CHANGED (UTC)", "NAME"],
+                entries.into_iter().map(row).collect()
+            )
+            .join("\n")
+        );
+        Ok(())
+    }
+
+    async fn put_back(&self, path: &str, snapshot: Option<String>, replace: Replace) -> anyhow::Result<()> {
+        let listing = snapshots::list(self.api_client, &Settings::read(self.api_client).await?).await?;
+        let candidates = listing.candidates();
+        let snapshot = match snapshot {
+            Some(id) => choice::by_id(&listing.snapshots, &self.place.volume, &id)?,
+            None => choice::last(&candidates, &self.place.volume, None)?,
+        };
+        self.place
+            .put_back(self.api_client, &snapshot.id, path, replace)
+            .await
+            .map_err(with_advice)?;
+        println!("{path} is as it was at {}", snapshot.time);
+        Ok(())
+    }
+
+    async fn import(&self, name: Option<&str>, from: String, to: String) -> anyhow::Result<()> {
+        let Place { node, volume } = self.place.clone();
+        let disks = self.api_client.call(api::disks()).await?.disks.into_iter();
+        let own = disks.filter(|disk| disk.node_id == node && disk.state == DiskState::Unused);
+        let mut found: Vec<ReadablePartition> = own.flat_map(|disk| disk.readable).collect();
+        found.retain(|one| {
+            name.is_none_or(|name| [&one.label, &one.device, &one.id].iter().any(|own| *own == name))
+        });
+        let names: Vec<String> = found
+            .iter()
+            .map(|one| format!("{} {:?} ({})", one.device, one.label, size(one.size)))
+            .collect();
+        let partition = found.pop().with_context(|| {
+            format!("the board of {volume} has no such disk: plug it in there, and see bramble disk ls")
+        })?;
+        if !found.is_empty() {
+            bail!("choose one of these with --partition: {}", names.join(", "));
+        }
+        let import = Import {
+            node: node.as_str().into(),
+            partition: partition.id,
+            from,
+            volume,
+            to,
+        };
+        carry_out(self.api_client, &OperationSpec::Import(import))
+            .await
+            .map(drop)
+    }
+}
+
+fn is_taken(error: &anyhow::Error) -> bool {
+    error
+        .downcast_ref::<model::errdefs::Error>()
+        .is_some_and(|error| error.is(model::errdefs::Reason::AlreadyExists))
+}
+
+fn with_advice(error: anyhow::Error) -> anyhow::Error {
+    match is_taken(&error) {
+        true => anyhow::anyhow!("{error}: add --replace to replace it"),
+        false => error,
+    }
+}

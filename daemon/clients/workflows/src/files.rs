@@ -1,0 +1,132 @@
+//! Finds the board that has a volume's files, and puts a file back from a backup.
+
+use crate::backup::{Settings, snapshots};
+use client::{ApiClient, Upload};
+use model::api;
+use model::errdefs::Error;
+use model::{FileUpload, Node, Protocol, Replace, Timestamp, Volume};
+
+/// A volume on the board that has its files.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Place {
+    /// The ID of the board's node.
+    pub node: String,
+    /// The volume's name on that board.
+    pub volume: String,
+}
+
+impl Place {
+    /// The place of a volume as the API lists it.
+    ///
+    /// # Errors
+    /// If no board can serve the files now.
+    pub fn of(volume: &Volume, nodes: &[Node]) -> Result<Self, Error> {
+        let (name, status) = (&volume.name, volume.status.clone().unwrap_or_default());
+        if status.away {
+            return Err(Error::Unavailable(format!(
+                "{name} is on {}, which does not answer",
+                status.board
+            )));
+        }
+        let closed = || {
+            Error::Conflict(format!(
+                "{name} is open on no board: a replicated volume opens when its app starts"
+            ))
+        };
+        let node = Node::named(nodes, &status.board)
+            .filter(|_| !status.board.is_empty())
+            .ok_or_else(closed)?;
+        if node.protocol() < Protocol::V3 {
+            return Err(Error::Conflict(format!(
+                "{name} is on {}, whose release can't serve files: update that board",
+                status.board
+            )));
+        }
+        Ok(Self {
+            node: node.id.to_string(),
+            volume: name.rsplit('/').next().unwrap_or(name).to_owned(),
+        })
+    }
+
+    /// The place of the volume `NAME`, or `BOARD/NAME`.
+    ///
+    /// # Errors
+    /// As [`Self::of`], or the API's error.
+    pub async fn find(api_client: &ApiClient, name: &str) -> Result<Self, Error> {
+        name.split('/')
+            .next_back()
+            .map_or(Ok(()), model::check_volume_name)
+            .map_err(Error::Invalid)?;
+        let volume = api_client.get(&format!("/volumes/{name}")).await?;
+        Self::of(&volume, &api_client.get::<Vec<Node>>("/nodes").await?)
+    }
+
+    /// Copies a file from a snapshot of the volume to its old path. The volume's apps keep running.
+    ///
+    /// # Errors
+    /// If the snapshot lacks the file, or the path has a file that may not be replaced.
+    pub async fn put_back(
+        &self,
+        api_client: &ApiClient,
+        snapshot: &str,
+        path: &str,
+        replace: Replace,
+    ) -> anyhow::Result<()> {
+        let upload = FileUpload {
+            path: path.to_owned(),
+            size: None,
+            modified: Timestamp::now(),
+            offset: Some(0),
+            replace,
+        };
+        // A refusal comes before the repository is read.
+        api_client
+            .call(
+                FileUpload {
+                    offset: None,
+                    ..upload.clone()
+                }
+                .call(&self.node, &self.volume),
+            )
+            .await?;
+        let request = snapshots::read_request(
+            &Settings::read(api_client).await?,
+            "file",
+            (snapshot, &self.volume),
+            path,
+        );
+        let content = Upload::stream(api_client.open(api::backup_work(&request)).await?);
+        api_client
+            .put(upload.call(&self.node, &self.volume), content)
+            .await?;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_board_that_cannot_serve_the_files_is_named() {
+        let older: Node = serde_json::from_value(json!({ "Description": { "Hostname": "home-2" } })).unwrap();
+        for (board, away, reason) in [
+            ("home-2", false, "home-2, whose release"),
+            ("home-2", true, "home-2, which does not answer"),
+            ("", false, "open on no board"),
+        ] {
+            let status = model::VolumeStatus {
+                board: board.to_owned(),
+                away,
+                ..Default::default()
+            };
+            let volume = Volume {
+                status: Some(status),
+                ..Volume::default()
+            };
+            let refusal = Place::of(&volume, std::slice::from_ref(&older)).unwrap_err();
+            assert!(refusal.to_string().contains(reason), "{refusal}");
+        }
+    }
+}

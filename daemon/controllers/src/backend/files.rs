@@ -1,0 +1,123 @@
+//! Streams the files of this board's volumes, piece by piece.
+
+use crate::Backend;
+use async_trait::async_trait;
+use bytes::Bytes;
+use fsutil::threads::run_blocking;
+use futures::StreamExt as _;
+use model::{FileChange, FileListing, FileUpload, UploadStatus};
+use server::Error;
+use server::backend::Stream;
+use server::backend::files::{Files, ListOptions};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::sync::Arc;
+use std::time::Duration;
+use volumes::VolumeFiles;
+
+/// The bytes of one read or write. A transfer has about so many in memory.
+const PIECE: usize = 512 << 10;
+/// The time after which an upload without new bytes ends. Its client can resume it.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+#[async_trait]
+impl Files for Backend {
+    async fn list_files(&self, volume: &str, options: ListOptions) -> Result<FileListing, Error> {
+        let files = self.runtime.volumes().files(volume).await?;
+        files
+            .with(move |tree| tree.list(&options.path, options.after.as_deref(), &options.search))
+            .await
+    }
+
+    async fn list_partition(&self, partition: &str, options: ListOptions) -> Result<FileListing, Error> {
+        let tree = self.disks.read_partition(partition).await?;
+        let listed =
+            run_blocking(move || tree.list(&options.path, options.after.as_deref(), &options.search));
+        listed.await.map_err(Error::internal)?
+    }
+
+    async fn change_files(&self, volume: &str, change: FileChange) -> Result<(), Error> {
+        let files = self.runtime.volumes().files(volume).await?;
+        files.with(move |tree| tree.change(&change)).await
+    }
+
+    async fn read_file(&self, volume: &str, path: &str) -> Result<(u64, Stream<Bytes>), Error> {
+        let (files, path) = (
+            self.runtime.volumes().files(volume).await?,
+            Arc::<str>::from(path),
+        );
+        let own = path.clone();
+        let metadata = files.with(move |tree| Ok(tree.open(&own)?.metadata()?)).await?;
+        let (size, inode) = (metadata.len(), metadata.ino());
+        let pieces = futures::stream::iter((0..size).step_by(PIECE)).then(move |offset| {
+            let length = usize::try_from(size - offset).map_or(PIECE, |rest| rest.min(PIECE));
+            read_piece(files.clone(), (path.clone(), inode), offset, length)
+        });
+        Ok((size, Box::pin(pieces)))
+    }
+
+    async fn write_file(
+        &self,
+        volume: &str,
+        upload: FileUpload,
+        mut body: Stream<Bytes>,
+    ) -> Result<UploadStatus, Error> {
+        let (files, upload) = (self.runtime.volumes().files(volume).await?, Arc::new(upload));
+        let own = upload.clone();
+        let status = files.with(move |tree| tree.begin_upload(&own)).await?;
+        let Some(mut offset) = upload.offset.filter(|_| !status.is_done) else {
+            return Ok(status);
+        };
+        let mut piece = Vec::new();
+        loop {
+            let is_last = fill(&mut piece, &mut body).await?;
+            let (upload, start) = (upload.clone(), offset);
+            offset += piece.len() as u64;
+            let written = files.with(move |tree| {
+                tree.write_upload(&upload, start, &piece)?;
+                Ok((
+                    piece,
+                    is_last.then(|| tree.end_upload(&upload, offset)).transpose()?,
+                ))
+            });
+            match written.await? {
+                (_, Some(status)) => return Ok(status),
+                (buffer, None) => piece = buffer,
+            }
+        }
+    }
+}
+
+async fn read_piece(
+    files: VolumeFiles,
+    (path, inode): (Arc<str>, u64),
+    offset: u64,
+    length: usize,
+) -> Result<Bytes, String> {
+    let read = files.with(move |tree| {
+        let (file, mut piece) = (tree.open(&path)?, vec![0; length]);
+        if file.metadata()?.ino() != inode {
+            return Err(Error::Conflict(format!(
+                "{path} was replaced during its download"
+            )));
+        }
+        file.read_exact_at(&mut piece, offset)?;
+        Ok(piece.into())
+    });
+    read.await.map_err(|error| error.to_string())
+}
+
+/// Replaces the piece with the next bytes of the body. Returns true at the body's end.
+async fn fill(piece: &mut Vec<u8>, body: &mut Stream<Bytes>) -> Result<bool, Error> {
+    let broken = |why: &str| Error::Unavailable(format!("the upload broke off: {why}"));
+    piece.clear();
+    while piece.len() < PIECE {
+        match tokio::time::timeout(STALL_TIMEOUT, body.next())
+            .await
+            .map_err(|_| broken("no more bytes arrived"))?
+        {
+            Some(bytes) => piece.extend_from_slice(&bytes.map_err(|why| broken(&why))?),
+            None => return Ok(true),
+        }
+    }
+    Ok(false)
+}

@@ -1,0 +1,152 @@
+//! Listings of folders, in bounded memory whatever their size.
+
+use super::{FileTree, failed, names};
+use crate::root::Folder;
+use model::errdefs::Error;
+use model::{FileEntry, FileKind, FileListing, file_name_bytes, file_name_text, file_path};
+use std::collections::BinaryHeap;
+use std::ffi::OsStr;
+use std::fs::{self, Metadata};
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+
+/// The entries of one listing.
+const PAGE: usize = 500;
+
+/// The order of entries: folders first, and by name without regard to case.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    is_no_folder: bool,
+    lowercase: String,
+    name: String,
+}
+
+impl Key {
+    fn new(name: String, is_folder: bool) -> Self {
+        Self {
+            is_no_folder: !is_folder,
+            lowercase: name.to_lowercase(),
+            name,
+        }
+    }
+
+    /// The name, with a slash behind that of a folder.
+    fn cursor(&self) -> String {
+        format!("{}{}", self.name, if self.is_no_folder { "" } else { "/" })
+    }
+
+    fn of_cursor(cursor: &str) -> Self {
+        Self::new(cursor.trim_end_matches('/').to_owned(), cursor.ends_with('/'))
+    }
+}
+
+pub(super) fn describe(name: String, metadata: &Metadata) -> FileEntry {
+    let kind = match metadata.file_type() {
+        kind if kind.is_file() => FileKind::File,
+        kind if kind.is_dir() => FileKind::Folder,
+        kind if kind.is_symlink() => FileKind::Link,
+        _ => FileKind::Other,
+    };
+    let modified = metadata.modified().ok().and_then(|time| time.try_into().ok());
+    FileEntry {
+        name,
+        kind,
+        size: if kind == FileKind::File { metadata.len() } else { 0 },
+        modified: modified.unwrap_or_default(),
+    }
+}
+
+/// Only the entries of the page are asked for their sizes and times.
+fn page(folder: &Folder, after: Option<&str>, search: &str) -> io::Result<FileListing> {
+    let (after, search) = (after.map(Key::of_cursor), search.to_lowercase());
+    let (mut first, mut more) = (BinaryHeap::new(), 0);
+    for entry in fs::read_dir(folder.path())? {
+        let entry = entry?;
+        let is_folder = entry.file_type().is_ok_and(|kind| kind.is_dir());
+        let key = Key::new(file_name_text(entry.file_name().as_bytes()), is_folder);
+        if after.as_ref().is_none_or(|after| key > *after) && key.lowercase.contains(&search) {
+            first.push(key);
+        }
+        if first.len() > PAGE {
+            first.pop();
+            more += 1;
+        }
+    }
+    let next = first.peek().filter(|_| more > 0).map(Key::cursor);
+    let described = |Key { name, .. }| {
+        // It may have been deleted meanwhile.
+        let metadata = folder
+            .at(OsStr::from_bytes(&file_name_bytes(&name)))
+            .symlink_metadata()
+            .ok()?;
+        Some(describe(name, &metadata))
+    };
+    let entries = first
+        .into_sorted_vec()
+        .into_iter()
+        .filter_map(described)
+        .collect();
+    Ok(FileListing {
+        entry: FileEntry::default(),
+        entries,
+        more,
+        next,
+    })
+}
+
+impl FileTree {
+    pub(super) fn look(&self, path: &str) -> io::Result<FileEntry> {
+        let Some(name) = names(path)?.pop() else {
+            return Ok(describe(String::new(), &fs::metadata(self.folder(&[])?.path())?));
+        };
+        let (_folder, at) = self.entry(path)?;
+        Ok(describe(file_name_text(name.as_bytes()), &at.symlink_metadata()?))
+    }
+
+    /// The entry at a path, and of a folder the entries behind `after` whose names contain `search`.
+    ///
+    /// # Errors
+    /// If the path is invalid or missing.
+    pub fn list(&self, path: &str, after: Option<&str>, search: &str) -> Result<FileListing, Error> {
+        let listed = self.look(path).and_then(|entry| {
+            let listing = match entry.kind {
+                FileKind::Folder => page(&self.folder(&names(path)?)?, after, search)?,
+                _ => FileListing::default(),
+            };
+            Ok(FileListing { entry, ..listing })
+        });
+        listed.map_err(failed(path))
+    }
+
+    /// Visits all entries below a folder, each with its path from there. `visit` returns false to leave a folder's content out.
+    ///
+    /// # Errors
+    /// That of `visit`, or if a folder can't be read.
+    pub fn walk(
+        &self,
+        top: &str,
+        mut visit: impl FnMut(&str, &FileEntry) -> Result<bool, Error>,
+    ) -> Result<(), Error> {
+        let read = |path: &str| {
+            let path = file_path(top, path.trim_start_matches('/'));
+            let entries = names(&path).and_then(|names| fs::read_dir(self.folder(&names)?.path()));
+            entries.map_err(failed(&path))
+        };
+        let mut open = vec![(String::new(), read("")?)];
+        while let Some((folder, entries)) = open.last_mut() {
+            let Some(entry) = entries.next() else {
+                open.pop();
+                continue;
+            };
+            let entry = entry.map_err(failed(folder))?;
+            let name = file_name_text(entry.file_name().as_bytes());
+            let path = file_path(folder, &name);
+            let entry = describe(name, &entry.metadata().map_err(failed(&path))?);
+            if visit(&path, &entry)? && entry.kind == FileKind::Folder {
+                let entries = read(&path)?;
+                open.push((path, entries));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,110 @@
+//! The remedies of conditions, for clients that offer a button in place of the advice's command.
+
+use super::ConditionKind;
+use serde::{Deserialize, Serialize};
+
+/// The action that mends a condition. It applies to the condition's subject.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Remedy {
+    /// What to do.
+    pub action: RemedyAction,
+    /// A further object that the action needs, such as a disk of the board.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub target: String,
+}
+
+/// The actions of remedies. Their names are sent: never change one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum RemedyAction {
+    /// Makes the standby the manager.
+    TakeOver,
+    /// Removes a board that is gone for good.
+    RemoveBoard,
+    /// Deletes unused images.
+    FreeSpace,
+    /// Mounts the disk that the target names.
+    UseDisk,
+    /// Gives up the disk that the target names.
+    ForgetDisk,
+    /// Moves volumes to another disk.
+    MoveVolumes,
+    /// Continues the service's app on another board, from its backups.
+    ContinueApp,
+    /// Shows the service's log.
+    ReadLog,
+    /// Gives the service its previous spec.
+    RollBack,
+    /// Updates the service to its tag's newer image.
+    InstallImage,
+    /// Restores the data from before a failed update, or keeps the present data.
+    SettleUpdate,
+    /// Replicates the app's volumes.
+    ProtectApp,
+    /// Chooses among the volume's copies.
+    ChooseCopy,
+    /// Gives the replicated volume a larger size.
+    EnlargeVolume,
+    /// Chooses a place for backups.
+    SetUpBackups,
+    /// Chooses a second place for backups.
+    AddSecondPlace,
+    /// Saves the app that the target names, or everything.
+    BackUp,
+    /// Brings back the cluster whose backups are at the place.
+    RestoreCluster,
+    /// Updates the boards to the latest release.
+    InstallRelease,
+    /// Sets the floating address.
+    SetAddress,
+    /// Orders certificates, or changes the settings for that.
+    GetCertificates,
+    /// Sets the password for routes with a sign-in.
+    SetRoutesPassword,
+    /// Tests or replaces a target of alerts.
+    TestAlerts,
+    /// An action of a later release.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl ConditionKind {
+    /// The usual remedy.
+    pub(super) fn remedy(self) -> Option<Remedy> {
+        let action = match self {
+            Self::ManagerLost => RemedyAction::TakeOver,
+            Self::BoardDown => RemedyAction::RemoveBoard,
+            Self::Full => RemedyAction::FreeSpace,
+            Self::DiskFull | Self::DiskFailing => RemedyAction::MoveVolumes,
+            Self::WaitsForData => RemedyAction::ContinueApp,
+            Self::TasksFailing => RemedyAction::ReadLog,
+            Self::DataLeftBehind => RemedyAction::RollBack,
+            Self::AppUpdateAvailable => RemedyAction::InstallImage,
+            Self::AppUpdateFailed => RemedyAction::SettleUpdate,
+            Self::AppUnprotected => RemedyAction::ProtectApp,
+            Self::VolumeTwins | Self::VolumeSuperseded | Self::VolumeUnavailable => RemedyAction::ChooseCopy,
+            Self::VolumeFull => RemedyAction::EnlargeVolume,
+            Self::BackupSharesDisk => RemedyAction::AddSecondPlace,
+            Self::BackupFailed | Self::BackupOverdue | Self::BackupDamaged | Self::NoBackup => {
+                RemedyAction::BackUp
+            }
+            Self::BackupOfOtherCluster => RemedyAction::RestoreCluster,
+            Self::ReleaseAvailable | Self::ReleaseFailed => RemedyAction::InstallRelease,
+            Self::FloatingAddress => RemedyAction::SetAddress,
+            Self::CertificateFailed | Self::CertificateExpiring | Self::NoCertificate => {
+                RemedyAction::GetCertificates
+            }
+            Self::NoSignInPassword => RemedyAction::SetRoutesPassword,
+            Self::AlertFailed => RemedyAction::TestAlerts,
+            _ => return None,
+        };
+        Some(Remedy {
+            action,
+            target: String::new(),
+        })
+    }
+}
