@@ -45,7 +45,7 @@ pub struct Browser {
     complaints: Vec<String>,
     /// Clicks so far, without those into fields.
     pub clicks: usize,
-    _profile: TempDir,
+    profile: TempDir,
 }
 
 impl Browser {
@@ -126,7 +126,7 @@ impl Browser {
             session: None,
             complaints: Vec::new(),
             clicks: 0,
-            _profile: profile,
+            profile,
         };
         browser.attach()?;
         Ok(browser)
@@ -320,6 +320,32 @@ impl Browser {
         let field = self.call("Runtime.evaluate", &field)?;
         let chosen = json!({ "files": [file], "objectId": field["result"]["objectId"] });
         self.call("DOM.setFileInputFiles", &chosen).map(drop)
+    }
+
+    /// Clicks a button, and waits for the file that the browser saves.
+    ///
+    /// # Errors
+    /// If no file is whole in time.
+    pub fn download(&mut self, selector: &str) -> Result<PathBuf> {
+        let folder = self.profile.path().join(format!("download-{}", self.last));
+        fs::create_dir(&folder)?;
+        self.call(
+            "Browser.setDownloadBehavior",
+            &json!({ "behavior": "allow", "downloadPath": folder }),
+        )?;
+        self.click(selector)?;
+        let is_whole = |file: &PathBuf| {
+            file.extension().is_none_or(|ending| ending != "crdownload")
+                && file.metadata().is_ok_and(|file| file.len() > 0)
+        };
+        let saved = wait_for("the download", TIMEOUT, || {
+            let files: Vec<PathBuf> = fs::read_dir(&folder)?
+                .flatten()
+                .map(|entry| entry.path())
+                .collect();
+            Ok(files.first().filter(|_| files.iter().all(is_whole)).cloned())
+        });
+        saved.map_err(|error| self.with_text(error))
     }
 
     /// Presses the Enter key.

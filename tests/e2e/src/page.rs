@@ -114,6 +114,24 @@ pub fn mistake(browser: &mut Browser, field: &str, text: &str) -> Result<()> {
     ))
 }
 
+/// Does a task from the first place on, and fails if it takes more clicks than `most`. Clicks into fields don't count.
+///
+/// # Errors
+/// Those of the task.
+pub fn counting(
+    browser: &mut Browser,
+    name: &str,
+    most: usize,
+    task: impl FnOnce(&mut Browser) -> Result<()>,
+) -> Result<()> {
+    go(browser, "/apps")?;
+    browser.clicks = 0;
+    task(browser)?;
+    println!("{name}: {} clicks", browser.clicks);
+    ensure!(browser.clicks <= most, "{name} takes {} clicks", browser.clicks);
+    Ok(())
+}
+
 /// Waits until the operation that a button has started is done.
 ///
 /// # Errors
@@ -127,17 +145,8 @@ pub fn is_done(browser: &mut Browser) -> Result<()> {
 /// # Errors
 /// If there is no such download.
 pub fn download(browser: &mut Browser, button: &str, text: &str) -> Result<String> {
-    browser.value("window.real ??= URL.createObjectURL; window.saved = null; URL.createObjectURL = (file) => real(saved = file); 0")?;
-    browser.click(button)?;
-    browser.until(&format!(
-        "saved?.text().then((text) => text.includes({}))",
-        json!(text)
-    ))?;
-    Ok(browser
-        .value("saved.text()")?
-        .as_str()
-        .unwrap_or_default()
-        .to_owned())
+    let saved = fs::read_to_string(browser.download(button)?)?;
+    crate::contains(&saved, text).map(|()| saved)
 }
 
 /// The folder `node_modules` with the tools in the page's `package.json`.

@@ -159,7 +159,7 @@ fn files_without_a_backup_get_a_hint(lab: &Lab, board: &Board, browser: &mut Bro
     )?;
     assert_eq!(listed(lab, board, "no-backup", TIMEOUT)?["Severity"], "hint");
     contains(&board.docker(&["info"]).stderr, "HINT: backups: ")?;
-    browser.sees("bramble backup init")?;
+    browser.sees("Set up backups")?;
     browser.sees("2 boards, all healthy")
 }
 
@@ -239,8 +239,9 @@ fn a_service_waits_for_its_lost_board(
     )?;
     for way_on in ["bramble restore", "bramble volume start-empty rows"] {
         contains(&info, way_on)?;
-        browser.sees(way_on)?;
     }
+    browser.sees("no backup can stand in for rows")?;
+    ensure!(!browser.text()?.contains("bramble volume"), "{}", browser.text()?);
     page::audit(browser, "lost-board")?;
     page::has_no_complaints(browser)?;
 

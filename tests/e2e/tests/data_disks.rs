@@ -54,7 +54,7 @@ pub fn condition(lab: &Lab, board: &Board, kind: &str, is_there: bool) -> Result
     })
 }
 
-fn checksum(file: &Path) -> Result<String> {
+pub fn checksum(file: &Path) -> Result<String> {
     lab::call("cksum", &[&*file.to_string_lossy()])
 }
 

@@ -2,7 +2,7 @@
 
 use crate::compose_apps::Project;
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker};
+use bramble_e2e::{TIMEOUT, contains, docker, page};
 use lab::ready_images::ReadyImage;
 use lab::{Lab, Repository};
 use serde_json::Value;
@@ -156,7 +156,14 @@ fn a_failed_migration_is_undone_with_every_row_and_file() -> Result<()> {
     lab.wait_for("the damage", TIMEOUT, || {
         contains(&format!("{:?}", site.ask("user", None)), "401").map(Some)
     })?;
-    site.project.app("restore git --yes").ok()?;
+    let browser = &mut page::open(lab, lab.board(1))?;
+    page::counting(browser, "a failed update", 2, |browser| {
+        browser.click("#attention [id^=restore-] summary")?;
+        page::audit(browser, "failed-update")?;
+        browser.click("#attention [value=restore]")?;
+        page::is_done(browser)
+    })?;
+    page::has_no_complaints(browser)?;
     site.has(5)?;
 
     let fixed = site.web.release(lab, &format!("{GOOD_RELEASE} # fixed"))?;

@@ -1,7 +1,7 @@
 //! The addresses in the settings of the web page, in a real browser.
 
-use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{contains, docker, page};
+use anyhow::Result;
+use bramble_e2e::{docker, page};
 use lab::Lab;
 
 const FLOATING: &str = "10.9.0.100";
@@ -24,18 +24,6 @@ pub fn the_floating_address_is_set_and_routes_are_listed(lab: &Lab) -> Result<()
     for text in ["None yet", "photos, port 80", "valid until", "HTTP only"] {
         browser.sees(text)?;
     }
-    let link = browser.value("document.querySelector('main a[href$=\".crt\"]').pathname")?;
-    let authority = lab.get((board.address(), 2378).into(), link.as_str().context("no link")?)?;
-    ensure!(
-        authority.status == 200,
-        "the authority's link: {}",
-        authority.status
-    );
-    contains(
-        authority.header("content-type").unwrap_or_default(),
-        "x509-ca-cert",
-    )?;
-
     // The second address is the switch's.
     for (address, mistake) in [
         ("home", "invalid"),
@@ -52,7 +40,6 @@ pub fn the_floating_address_is_set_and_routes_are_listed(lab: &Lab) -> Result<()
     browser.enter()?;
     browser.until("/10\\.9\\.0\\.100.*board-1/s.test(document.querySelector('#floating').innerText)")?;
     lab.get(format!("{FLOATING}:2378").parse()?, "/")?;
-    browser.click("#phones summary")?;
     page::audit(&mut browser, "addresses")?;
 
     // The lab has no DHCP server.

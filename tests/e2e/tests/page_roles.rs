@@ -73,6 +73,7 @@ pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> R
         "a shell takes an administrator"
     );
     ensure!(send(&mut friend, &node, "act=drain")? == 403);
+    files_take_an_administrator(&mut friend, board)?;
     a_stored_file_gives_no_access_to_a_board(&mut friend, board)?;
 
     // One updates it, the other sees that, and clients notice nothing.
@@ -103,6 +104,20 @@ pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> R
     other.heal()?;
     guest.sees("2 boards, all healthy")?;
     ensure!(guest.complaints().is_empty(), "{:?}", guest.complaints());
+    Ok(())
+}
+
+fn files_take_an_administrator(friend: &mut Browser, board: &Board) -> Result<()> {
+    let node = docker(board, "info --format {{.Swarm.NodeID}}")?;
+    let upload = format!(
+        "fetch('/upload/{node}/notes?path=a&offset=0&modified=2020-01-01T00:00:00Z', {{ method: 'PUT', body: 'a', headers: \
+         {{ Authorization: `Bearer ${{localStorage.getItem('session')}}` }} }}).then((answer) => answer.status)"
+    );
+    ensure!(friend.value(&upload)? == 403, "an upload");
+    ensure!(
+        send(friend, "/act/files", "act=download&volume=notes&path=a")? == 403,
+        "a download"
+    );
     Ok(())
 }
 

@@ -7,7 +7,7 @@ use lab::ask::TIMEOUT;
 use lab::{Board, Lab};
 
 /// Bytes over the wire, with the heads of answers. The page may have 200,000; this limit notices growth sooner.
-const MAX_BYTES: u64 = 80_000;
+const MAX_BYTES: u64 = 90_000;
 /// The most that the daemon's memory may grow by.
 const MAX_MEMORY_KB: u64 = 3_000;
 /// Windows that are opened one after the other.

@@ -20,7 +20,7 @@ fn a_bundle_chosen_on_the_page_updates_the_board_that_serves_it() -> Result<()> 
     let mut browser = page::open(&lab, board)?;
     page::follow(&mut browser, "/boards")?;
     page::follow(&mut browser, "/boards/update")?;
-    browser.click("main [value=check]")?;
+    browser.click("#update [value=check]")?;
     browser.sees("Choose a bundle")?;
     let is_taken = browser.value(
         "(() => { const dragged = new DataTransfer(); dragged.items.add(new File(['x'], 'a.raucb')); \
@@ -31,7 +31,7 @@ fn a_bundle_chosen_on_the_page_updates_the_board_that_serves_it() -> Result<()> 
     progress_is_told_at_its_form_only(&mut browser)?;
     browser.choose("main [type=file]", &bundle(&board.state_dir(), "2")?)?;
     ensure!(!browser.text()?.contains("too large"), "it is no stack file");
-    browser.click("main [value=check]")?;
+    browser.click("#update [value=check]")?;
     browser.sees("Version 2, one board after the other")?;
     page::audit(&mut browser, "update")?;
     browser.click("main [data-plan] button")?;
@@ -70,7 +70,7 @@ fn progress_is_told_at_its_form_only(browser: &mut Browser) -> Result<()> {
         "(() => { const real = XMLHttpRequest; window.XMLHttpRequest = class extends real { \
          send() { window.sending = this; window.XMLHttpRequest = real; } }; })()",
     )?;
-    browser.click("main [value=check]")?;
+    browser.click("#update [value=check]")?;
     browser.until("window.sending !== undefined")?;
     browser.click(".back")?;
     browser.until("document.querySelector('#boards') !== null")?;

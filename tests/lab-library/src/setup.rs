@@ -91,6 +91,13 @@ const PROXY: [(&str, Sign); 2] = [
     ("tinyproxy-bin", Sign::Program("tinyproxy")),
 ];
 
+/// Packages for the disks of cameras and of Windows, on a kernel without their drivers.
+const FOREIGN_DISKS: [(&str, Sign); 3] = [
+    ("exfat-fuse", Sign::Package),
+    ("exfatprogs", Sign::Program("mkfs.exfat")),
+    ("ntfs-3g", Sign::Program("mkntfs")),
+];
+
 /// Packages for ZooKeeper, and for the certificates of the stores.
 const STORES: [(&str, Sign); 2] = [
     ("default-jre-headless", Sign::Program("java")),
@@ -189,6 +196,14 @@ pub fn browser() -> Result<()> {
 /// When its package cannot be had.
 pub fn proxy() -> Result<()> {
     install_missing(&PROXY, |_| ()).map(drop)
+}
+
+/// Installs what makes and mounts exFAT and NTFS.
+///
+/// # Errors
+/// When a package cannot be had.
+pub fn foreign_disks() -> Result<()> {
+    install_missing(&FOREIGN_DISKS, |_| ()).map(drop)
 }
 
 /// Installs h2load.

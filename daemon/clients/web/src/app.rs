@@ -156,6 +156,29 @@ impl App<'_> {
         self.members.iter().any(is_part)
     }
 
+    /// The host names of the boards that run any of its members.
+    pub fn boards<'s>(&'s self, state: &'s ClusterState) -> Vec<&'s str> {
+        let mut all = Vec::new();
+        for member in self.members.iter().filter(|member| member.object.is_alive(state)) {
+            match member.object {
+                Object::Service(service) => {
+                    let tasks = state.tasks.iter().filter(|task| {
+                        task.service_id == service.id
+                            && task.is_wanted()
+                            && task.status.state == TaskState::Running
+                    });
+                    all.extend(tasks.filter_map(|task| {
+                        Some(rows::board_of(&state.nodes, task)?.description.hostname.as_str())
+                    }));
+                }
+                Object::Container(_) => all.push(member.row.place.as_str()),
+            }
+        }
+        all.sort_by_cached_key(|name| order::key(name));
+        all.dedup();
+        all
+    }
+
     /// The board to which a constraint binds one of its services.
     pub fn home(&self) -> Option<&str> {
         self.members.iter().find_map(|member| {
@@ -179,7 +202,12 @@ impl App<'_> {
 
     /// The URL at which an owner opens it: that of its first route, preferably with HTTPS, or else of a published port.
     pub fn url(&self) -> Option<&str> {
-        let rows = || self.members.iter().map(|member| &member.row);
+        let rows = || {
+            self.members
+                .iter()
+                .map(|member| &member.row)
+                .filter(|row| row.is_running)
+        };
         let routes = rows().flat_map(|row| &row.routes).map(|(_, url)| url.as_str());
         let route = routes.min_by_key(|url| !url.starts_with("https:"));
         route.or_else(|| {

@@ -66,7 +66,11 @@ pub(crate) fn cause(task: &Task) -> Option<(String, Remedy)> {
             format!("No board can run it{}.", after("no suitable node")),
             Remedy::Boards,
         ),
-        Some(Reason::WaitsForData) => (error.to_owned(), Remedy::Storage),
+        // The later sentences advise commands, for which the service's condition has a button.
+        Some(Reason::WaitsForData) => (
+            format!("It waits: {}.", error.split(". ").next().unwrap_or(error)),
+            Remedy::Storage,
+        ),
         _ => (readable(error.to_owned(), None), Remedy::Log),
     })
 }
@@ -164,6 +168,12 @@ mod tests {
                 Some("no-suitable-node"),
                 "No board can run it (too hot).",
                 Remedy::Boards,
+            ),
+            (
+                "volume a is on b, which is down. Switch b on. If it is lost: bramble restore",
+                Some("waits-for-data"),
+                "It waits: volume a is on b, which is down.",
+                Remedy::Storage,
             ),
             ("something new", None, "something new", Remedy::Log),
         ] {

@@ -15,6 +15,9 @@ const GO_HEADER: &str = "bramble-go";
 /// The response header with the name under which the browser saves the body.
 const FILE_HEADER: &str = "bramble-file";
 
+/// The response header with the path from which the browser downloads a file.
+const DOWNLOAD_HEADER: &str = "bramble-download";
+
 /// The fields of a form. It has no `Debug`, because fields may be passwords.
 #[derive(Clone, Default)]
 pub(crate) struct Fields(BTreeMap<String, String>);
@@ -92,8 +95,10 @@ pub(crate) enum Reply {
     Go(String, String),
     /// Markup for the form's result area; the form keeps its values.
     Shown(Markup),
-    /// A download, with its file name.
+    /// A small download, with its file name.
     File(String, Body),
+    /// The path of a download of any size.
+    Download(String),
 }
 
 impl From<String> for Reply {
@@ -113,6 +118,7 @@ impl IntoResponse for Reply {
         match self {
             Self::Said(message) => message.into_response(),
             Self::Go(message, link) => ([(GO_HEADER, link)], message).into_response(),
+            Self::Download(path) => ([(DOWNLOAD_HEADER, path)], "").into_response(),
             Self::Shown(markup) => Html(markup.into_string()).into_response(),
             Self::File(name, body) => {
                 let kind = (

@@ -18,6 +18,7 @@ mod boards;
 mod cluster;
 mod conditions;
 mod credentials;
+mod downloads;
 mod failure;
 mod form;
 mod guard;

@@ -25,6 +25,9 @@ const RETRY: Duration = Duration::from_secs(20);
 /// Timeout of a lookup. A disk with backups may have to spin up.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
+/// The largest file that can be edited, in bytes.
+pub(crate) const MAX_TEXT: usize = 256 << 10;
+
 /// A question whose answer is JSON.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Query {
@@ -44,6 +47,8 @@ pub(crate) enum Query {
     Snapshots(String),
     /// A folder of a snapshot: the snapshot's ID, its volume, and the path.
     Folder(String, String, String),
+    /// The text of the file at a path of the Engine API, or null. The time of its last change keeps an older text from being shown.
+    Text(String, model::Timestamp),
 }
 
 impl Query {
@@ -56,13 +61,16 @@ impl Query {
             Self::Api(_) | Self::BackupSheet => 3,
             Self::Usage | Self::Versions(_) => 10,
             Self::Slow(_) | Self::Removed => 60,
-            Self::Snapshots(_) | Self::Folder(..) => 900,
+            Self::Snapshots(_) | Self::Folder(..) | Self::Text(..) => 900,
         })
     }
 
     /// True if a place is worth delaying for the answer.
     pub fn is_quick(&self) -> bool {
-        matches!(self, Self::Api(_) | Self::Versions(_) | Self::BackupSheet)
+        matches!(
+            self,
+            Self::Api(_) | Self::Versions(_) | Self::BackupSheet | Self::Text(..)
+        )
     }
 }
 
@@ -157,6 +165,10 @@ impl Lookups {
         let engine = self.engine.with_role(role);
         let json = match query {
             Query::Api(path) | Query::Slow(path) => return engine.ask(Method::GET, path, None).await,
+            Query::Text(path, _) => {
+                let bytes = axum::body::to_bytes(engine.stream(path).await?.into_body(), MAX_TEXT).await;
+                serde_json::to_vec(&std::str::from_utf8(&bytes.map_err(Error::internal)?).ok())
+            }
             Query::Usage => serde_json::to_vec(&usage::measure(&engine, state).await),
             Query::Versions(app) => serde_json::to_vec(&apps::versions(&engine, app).await?),
             Query::Snapshots(_) => {

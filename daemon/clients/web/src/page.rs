@@ -4,6 +4,7 @@ use crate::access::{Access, Settings};
 use crate::assets::tag;
 use crate::boards::gauges;
 use crate::cluster::{ClusterState, Observer};
+use crate::downloads::Downloads;
 use crate::form::Fields;
 use crate::guard::host;
 use crate::history::{self, History};
@@ -39,6 +40,7 @@ pub(crate) struct Page {
     pub loader: apps::Loader,
     pub shells: Shells,
     pub updates: Updates,
+    pub downloads: Downloads,
     pub authority: watch::Receiver<Option<String>>,
     lookups: Arc<Lookups>,
     history: Mutex<History>,
@@ -57,6 +59,7 @@ impl Page {
             observer: Observer::new(&engine),
             loader: apps::Loader::confined(&settings.run_dir),
             shells: Shells::default(),
+            downloads: Downloads::default(),
             updates: Updates::new(&settings.state_dir, &settings.socket),
             authority: settings.authority.clone(),
             lookups: Lookups::new(engine.clone()),
@@ -160,6 +163,7 @@ async fn keep_history(page: Weak<Page>) {
         let state = page.observer.state().await;
         page.history.lock().note(&state);
         page.lookups.drop_unused();
+        page.downloads.drop_expired();
         drop(page);
         tokio::time::sleep(history::SAMPLE_INTERVAL).await;
     }

@@ -21,16 +21,17 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
-use axum::{Form, Router};
+use axum::routing::{get, post, put};
+use axum::{Form, Json, Router};
 use bytes::Bytes;
+use client::Upload;
 use futures::StreamExt as _;
 use httpd::body::announced;
 use httpd::{Admission, refusal_status};
 use maud::Markup;
 use model::errdefs::Error;
 use model::https::{AUTHORITY_PATH, HttpsStatus};
-use model::{AccessRole, Hidden};
+use model::{AccessRole, FileUpload, Hidden, UploadStatus};
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -67,6 +68,8 @@ pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> 
         .route(STACK, post(act))
         .route("/update", post(update))
         .route(BUNDLE, post(receive_bundle))
+        .route("/upload/{node}/{volume}", put(upload))
+        .route("/download/{ticket}", get(download))
         .route("/logs/{kind}/{id}", get(log))
         .route("/shell/containers/{id}", post(shell_in))
         .route("/shell/input/{name}", post(keys))
@@ -270,6 +273,39 @@ async fn receive_bundle(State(page): State<Arc<Page>>, request: Request) -> Resu
     let size = announced(request.headers());
     let size = size.ok_or_else(|| Error::Invalid("The upload has no known size.".to_owned()))?;
     Ok(page.updates.receive(role, size, request.into_body()).await?)
+}
+
+/// Passes a request of `assets/files.js` on to the board that has the volume.
+async fn upload(
+    State(page): State<Arc<Page>>,
+    Path((node, volume)): Path<(String, String)>,
+    request: Request,
+) -> Result<Json<UploadStatus>, Refusal> {
+    let engine = page.engine.with_role(page.access.role(request.headers()).await?);
+    let query = httpd::query(request.uri());
+    let call = FileUpload::parse(|name| query.text(name))?.call(&node, &volume);
+    Ok(Json(engine.put(call, Upload::stream(request.into_body())).await?))
+}
+
+/// Streams the file of a ticket. Its connection gets the limits of a session, as a download takes long.
+async fn download(
+    State(page): State<Arc<Page>>,
+    Path(ticket): Path<String>,
+    request: Request,
+) -> Result<Response, Refusal> {
+    let download = page.downloads.find(&ticket)?;
+    if let Some(admission) = request
+        .extensions()
+        .get::<Admission>()
+        .filter(|admission| !admission.is_trusted())
+        .cloned()
+    {
+        admission
+            .trust()
+            .await
+            .map_err(|refusal| Error::Unavailable(refusal.to_string()))?;
+    }
+    Ok(download.respond().await?)
 }
 
 /// The last lines of a log with their times, followed by new lines. With the query `download`: more lines, and no new ones.

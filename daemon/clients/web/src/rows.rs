@@ -35,6 +35,8 @@ pub(crate) struct Row {
     pub level: Level,
     /// Such as `2 of 3 running`.
     pub state: String,
+    /// True if any of its containers runs.
+    pub is_running: bool,
     /// The boards that it runs on.
     pub place: String,
     /// Such as `for 3 hours`.
@@ -109,6 +111,7 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
         image: short_image(service.spec.image()),
         level,
         state: text,
+        is_running: !running.is_empty(),
         place: named(&boards),
         since: running
             .first()
@@ -327,6 +330,7 @@ pub(crate) fn of_container(state: &ClusterState, container: &Container, host: &s
             .find_map(|name| Some(name.split_once('/')?.0))
             .unwrap_or_default()
             .to_owned(),
+        is_running: container.state == "running",
         since: since(container, now),
         routes: routes(state, host, |route| names().any(|name| name == route.service)),
         ports,
@@ -377,7 +381,7 @@ impl Port {
         Some(shown)
     }
 
-    fn new(published: u16, target: u16, protocol: &str, host: &str) -> Self {
+    pub fn new(published: u16, target: u16, protocol: &str, host: &str) -> Self {
         let scheme = if [443, 8443, 9443].contains(&target) {
             "https"
         } else {

@@ -4,7 +4,7 @@ use super::{Context, operation, storage};
 use crate::form::{Fields, Reply};
 use crate::refusal::{Refusal, mistake};
 use model::errdefs::Error;
-use model::{AccessRole, MoveApp, OperationSpec, ProtectApp, RecoverApp};
+use model::{AccessRole, MoveApp, OperationSpec, ProtectApp, RecoverApp, Service, api};
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;
@@ -12,6 +12,7 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     let is_running = match form.act() {
         "start" => true,
         "stop" => false,
+        "check-updates" => return Ok(Box::pin(check_updates(context, name)).await?),
         _ => {
             let started = operation::start(context, operation_of(form)?).await;
             return started.map_err(|error| mistake(error, form.is_set("to").then_some("to")));
@@ -21,6 +22,30 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     let status = status.ok_or_else(|| Error::NotFound(format!("There is no app {name}.")))?;
     apps::set_running(&api, &status, is_running).await?;
     Ok(format!("{name} is {}.", if is_running { "starting" } else { "stopping" }).into())
+}
+
+async fn check_updates(context: &Context, app: &str) -> Result<Reply, Error> {
+    context.require(AccessRole::Admin)?;
+    let (engine, mut has_newer) = (&context.engine, false);
+    let services: Vec<Service> = engine.get("/services").await?;
+    for service in services
+        .iter()
+        .filter(|service| service.app() == app && !service.spec.is_job())
+    {
+        Box::pin(super::service::follow_tag(engine, service)).await?;
+        let status = engine.call(api::check_image(service.id.as_str())).await?;
+        if let Some(error) = status.check.and_then(|check| check.error) {
+            return Err(Error::Unavailable(format!(
+                "Checking {} failed: {error}",
+                status.name
+            )));
+        }
+        has_newer |= status.updates.newer.is_some();
+    }
+    Ok(match has_newer {
+        true => format!("{app} has an update.").into(),
+        false => format!("No update of {app} was found. The cluster keeps looking.").into(),
+    })
 }
 
 /// The form of a recovery has the backups that the user saw.

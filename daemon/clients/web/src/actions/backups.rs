@@ -43,12 +43,23 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
             let (snapshot, path) = ((form.text("snapshot"), form.text("volume")), form.raw("path"));
             let settings = Settings::read(client).await.map_err(of_workflow)?;
             let request = snapshots::read_request(&settings, "file", snapshot, path);
-            let file = client.open(api::backup_work(&request)).await?;
-            let name = path.rsplit('/').next().unwrap_or(path);
-            return Ok(Reply::File(name.to_owned(), file));
+            return Ok(context.download(path, api::backup_work(&request)));
         }
         "run" => return Box::pin(back_up(context, client, form)).await,
         "check" => OperationSpec::CheckBackups,
+        "restore-app" => {
+            let planned = restore::plan_app(
+                client,
+                form.required("app")?,
+                Some(form.required("snapshot")?),
+                BackupPlace::First,
+            );
+            OperationSpec::RestoreApp(Box::pin(planned).await.map_err(of_workflow)?.0)
+        }
+        "restore-lost" => {
+            let planned = restore::plan_lost(client, form.required("volume")?, form.required("snapshot")?);
+            OperationSpec::RestoreLost(planned.await.map_err(of_workflow)?)
+        }
         "restore" | "replace" => return Box::pin(restore(context, client, form)).await,
         _ => return Err(form.unknown().into()),
     };
@@ -107,10 +118,25 @@ fn repository(form: &Fields) -> Result<(String, Value), Refusal> {
             remote(),
             serde_json::from_str(form.raw("access")).unwrap_or_default(),
         ),
-        "rest" => (remote(), Value::Null),
+        "rest" => (
+            with_login(&remote(), form.text("user"), form.raw("password")),
+            Value::Null,
+        ),
         "folder" => (format!("{}:{place}", form.required("board")?), Value::Null),
         _ => (place.to_owned(), Value::Null),
     })
+}
+
+/// A REST server's login is part of its URL.
+fn with_login(url: &str, user: &str, password: &str) -> String {
+    match url.split_once("://").filter(|_| !user.is_empty()) {
+        Some((scheme, rest)) => format!(
+            "{scheme}://{}:{}@{rest}",
+            api::percent_encoded(user),
+            api::percent_encoded(password)
+        ),
+        None => url.to_owned(),
+    }
 }
 
 async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {

@@ -3,12 +3,14 @@
 use super::{Context, new_board, path};
 use crate::form::{Fields, Reply};
 use crate::place::link;
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, at, mistake, of_workflow};
 use crate::removal;
 use client::ApiClient;
 use model::api;
 use model::errdefs::Error;
-use model::{Availability, NodeSpec};
+use model::settings::{TIME_ZONE, TimeZoneName, Value as _};
+use model::{AccessRole, Availability, ClusterSpec, Hidden, NodeSpec, WifiSettings};
+use workflows::shutdown::Shutdown;
 
 pub(super) async fn on_board(context: &Context, id: &str, form: &Fields) -> Result<Reply, Refusal> {
     let (engine, path) = (&context.engine, path("nodes", id)?);
@@ -20,6 +22,20 @@ pub(super) async fn on_board(context: &Context, id: &str, form: &Fields) -> Resu
         "restart" => {
             engine.call(api::restart(id)).await?;
             "The board is restarting. Meanwhile, its services run on other boards if possible."
+        }
+        "wifi" => {
+            let wifi = WifiSettings {
+                ssid: form.required("ssid")?.to_owned(),
+                passphrase: form
+                    .is_set("passphrase")
+                    .then(|| Hidden::new(form.raw("passphrase").to_owned())),
+                country: form.optional("country"),
+            };
+            engine
+                .call(api::set_wifi(id, &wifi))
+                .await
+                .map_err(|error| mistake(error, Some("passphrase")))?;
+            "The network is on the board's card. The board uses it from its next restart."
         }
         "remove" => return Ok(Reply::Go(removal::board(engine, &path).await?, link(&["boards"]))),
         "drain" => {
@@ -44,6 +60,21 @@ async fn set_availability(engine: &ApiClient, path: &str, availability: Availabi
 pub(super) async fn on_cluster(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     match form.act() {
         "join-key" | "card" => new_board::download(context, form).await,
+        "shut-down" => shut_down(context).await,
+        "time-zone" => {
+            let invalid = || at("zone")(Error::invalid("Enter a time zone such as Europe/Berlin."));
+            let zone = form
+                .optional("zone")
+                .map(|zone| TimeZoneName::parse(&zone).ok_or_else(invalid))
+                .transpose()?;
+            context
+                .engine
+                .change("/swarm", |spec: &mut ClusterSpec| {
+                    TIME_ZONE.set(spec, zone.clone())
+                })
+                .await?;
+            Ok("The time zone is saved.".into())
+        }
         "take-over" => {
             context
                 .engine
@@ -56,4 +87,21 @@ pub(super) async fn on_cluster(context: &Context, form: &Fields) -> Result<Reply
         }
         _ => Err(form.unknown().into()),
     }
+}
+
+async fn shut_down(context: &Context) -> Result<Reply, Refusal> {
+    context.require(AccessRole::Admin)?;
+    let shutdown = Shutdown::of(context.engine.get("/nodes").await?).map_err(of_workflow)?;
+    let answers = shutdown.perform(&context.engine).await.into_iter();
+    let failures: Vec<String> = answers
+        .filter_map(|(board, answer)| Some(format!("{board} stays on: {}", answer.err()?)))
+        .collect();
+    if !failures.is_empty() {
+        return Err(Error::Conflict(failures.join("; ")).into());
+    }
+    let notes: String = shutdown.notes.iter().map(|note| format!(" {note}.")).collect();
+    Ok(format!(
+        "The boards are shutting down. Unplug them when their green lights have stopped blinking.{notes}"
+    )
+    .into())
 }

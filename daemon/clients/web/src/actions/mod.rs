@@ -6,12 +6,14 @@ pub(crate) mod backups;
 mod board;
 pub(crate) mod compose;
 mod devices;
+pub(crate) mod files;
 mod new_board;
 mod operation;
 mod service;
 pub(crate) mod settings;
 mod storage;
 
+use crate::downloads::Download;
 use crate::form::{Fields, Reply};
 use crate::page::Page;
 use crate::refusal::Refusal;
@@ -32,6 +34,15 @@ impl Context {
     pub fn new(page: Arc<Page>, role: AccessRole) -> Self {
         let engine = page.engine.with_role(role);
         Self { page, role, engine }
+    }
+
+    /// Has the browser save the reply to a call under the last name of a path.
+    fn download(&self, path: &str, call: model::api::Call<serde_json::Value>) -> Reply {
+        let (name, engine) = (
+            path.rsplit('/').next().unwrap_or(path).to_owned(),
+            self.engine.clone(),
+        );
+        Reply::Download(self.page.downloads.offer(Download { name, call, engine }))
     }
 
     fn require(&self, least: AccessRole) -> Result<(), Error> {
@@ -79,6 +90,7 @@ pub(crate) async fn act(context: &Context, target: &str, form: &Fields) -> Resul
         ["act", "storage"] => Box::pin(storage::on_storage(context, form)).await,
         ["act", "disks", id] => Box::pin(storage::on_disk(context, id, form)).await,
         ["act", "backups"] => Box::pin(backups::act(context, form)).await,
+        ["act", "files"] => Box::pin(files::act(context, form)).await,
         ["act", "alerts"] => Box::pin(alerts::act(context, form)).await,
         ["act", "devices"] => Box::pin(devices::act(context, form)).await,
         ["act", "secrets"] => Box::pin(settings::on_secrets(context, form)).await,

@@ -11,6 +11,7 @@ use client::ApiClient;
 use client::Object;
 use model::errdefs::Error;
 use model::{Service, ServiceSpec, UPDATE_LABEL};
+use spec::owner_settings::{self, REACH_LABEL};
 use spec::{ROUTE_LABEL, SIGN_IN_LABEL};
 
 /// A change of a service's specification.
@@ -40,6 +41,10 @@ impl SpecChange {
             "sign-in" => Ok(Self::Label(
                 SIGN_IN_LABEL,
                 form.is_set("value").then(|| "true".to_owned()),
+            )),
+            "reach" => Ok(Self::Label(
+                REACH_LABEL,
+                form.is_set("value").then(|| "internet".to_owned()),
             )),
             "updates" => Ok(Self::Label(UPDATE_LABEL, form.optional("value"))),
             _ => Err(form.unknown().into()),
@@ -149,8 +154,23 @@ async fn set_image(engine: &ApiClient, path: &str, name: &str) -> Result<String,
     }
 }
 
+/// Has a service tell of newer images from now on, unless it has a policy for them.
+pub(super) async fn follow_tag(engine: &ApiClient, service: &Service) -> Result<(), Error> {
+    if service.spec.labels.contains_key(UPDATE_LABEL) {
+        return Ok(());
+    }
+    let notify = SpecChange::Label(UPDATE_LABEL, Some("notify".to_owned()));
+    change_service(engine, &format!("/services/{}", service.id), &notify)
+        .await
+        .map(drop)
+}
+
 async fn change_service(engine: &ApiClient, path: &str, wanted: &SpecChange) -> Result<String, Error> {
-    let spec = Box::pin(engine.try_change(path, |spec: &mut ServiceSpec| wanted.apply(spec))).await?;
+    let change = |spec: &mut ServiceSpec| {
+        let before = spec.clone();
+        wanted.apply(spec).map(|()| owner_settings::note(&before, spec))
+    };
+    let spec = Box::pin(engine.try_change(path, change)).await?;
     Ok(wanted.done(&spec.name))
 }
 

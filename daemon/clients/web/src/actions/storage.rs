@@ -82,6 +82,16 @@ async fn on_volume(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
             api::use_copy(volume, form.text("node")),
             "is used on this board now",
         ),
+        "enlarge" => {
+            let size = format!("{}g", form.number("size", 1..=u16::MAX)?);
+            let wanted = serde_json::json!({ "Name": volume, "Driver": model::REPLICATED, "DriverOpts": { "size": size } });
+            let created = context
+                .engine
+                .ask(Method::POST, "/volumes/create", Some(wanted))
+                .await;
+            created.map_err(|error| mistake(error, Some("size")))?;
+            return Ok(format!("The volume {volume} is growing.").into());
+        }
         "start-empty" => (api::start_empty(volume), "begins again without files"),
         "accept-outdated" => (
             api::accept_outdated(volume, board),
@@ -89,7 +99,10 @@ async fn on_volume(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
         ),
         _ => return Err(form.unknown().into()),
     };
-    context.engine.call(call).await?;
+    context.engine.call(call).await.map_err(|error| match (form.act(), error.status()) {
+    ("remove", 409) => Error::Conflict(format!("A container still has {volume}, though it may have ended. Restart or remove the apps that used this volume, and try again.")),
+    _ => error,
+})?;
     Ok(Reply::Go(
         format!("The volume {volume} {done}."),
         link(&["storage"]),

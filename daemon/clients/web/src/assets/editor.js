@@ -98,7 +98,7 @@ document.addEventListener("dragover", (event) => event.dataTransfer?.types.inclu
 
 document.addEventListener("drop", (event) => {
     const files = event.dataTransfer?.files;
-    if (!files?.length) return;
+    if (!files?.length || page.querySelector("[data-files]")) return;
     event.preventDefault();
     const [bundle, form] = [page.querySelector("[data-upload]"), editor()?.form];
     if (bundle instanceof HTMLInputElement) {

@@ -25,7 +25,10 @@ async function send(form, button) {
         const answer = await ask(form.getAttribute("action") ?? "", { method: "POST", body });
         const file = answer.headers.get("Bramble-File");
         const content = file ? await answer.blob() : await answer.text();
-        if (typeof content !== "string") {
+        const download = answer.headers.get("Bramble-Download");
+        if (download) {
+            Object.assign(document.createElement("a"), { href: download, download: "" }).click();
+        } else if (typeof content !== "string") {
             save(decodeURIComponent(file ?? ""), content);
             finish(form);
         } else if (!answer.ok) {

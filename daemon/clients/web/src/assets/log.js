@@ -23,9 +23,22 @@ function render(line, boards) {
     const at = Date.parse(time);
     const head = [Number.isNaN(at) ? "" : TIME.format(at), board].filter(Boolean).join(" ");
     const element = document.createElement("div");
+    element.dataset.time = time;
     element.append(Object.assign(document.createElement("span"), { className: "quiet", textContent: head && `${head} ` }));
     element.append(text.slice(0, MAX_LINE).replace(COLOURS, ""));
     return element;
+}
+
+/**
+ * Puts a line in the place of its time: the lines of a service's tasks arrive task by task. Times of one length sort as text.
+ * @param {HTMLElement} log
+ * @param {HTMLElement} line
+ */
+function insert(log, line) {
+    const time = line.dataset.time ?? "";
+    let before = log.lastElementChild;
+    while (time && before && (before.getAttribute("data-time") ?? "") > time) before = before.previousElementSibling;
+    return log.insertBefore(line, before ? before.nextSibling : log.firstChild);
 }
 
 /**
@@ -51,7 +64,7 @@ export async function followLog(element, ended) {
                 const isAtEnd = log.scrollTop + log.clientHeight >= log.scrollHeight - 8;
                 const lines = (rest + piece.value).split("\n");
                 rest = (lines.pop() ?? "").slice(0, MAX_LINE);
-                for (const line of lines) filter(log.appendChild(render(line, names)));
+                for (const line of lines) filter(insert(log, render(line, names)));
                 while (log.childElementCount > MAX_LINES) log.firstChild?.remove();
                 if (isAtEnd) log.scrollTop = log.scrollHeight;
             }
@@ -72,7 +85,10 @@ async function download(path, name, log) {
     try {
         const answer = await ask(`${path}?download`);
         if (!answer.ok) throw new Refusal(await answer.text());
-        save(`${name}.log`, await answer.blob());
+        const time = (/** @type {string} */ line) => line.slice(0, line.indexOf(" "));
+        const lines = (await answer.text()).trimEnd().split("\n");
+        lines.sort((one, other) => Number(time(one) > time(other)) - Number(time(one) < time(other)));
+        save(`${name}.log`, new Blob([`${lines.join("\n")}\n`]));
     } catch (error) {
         log.append(render(`The download failed: ${reason(error)}`, {}));
     }

@@ -1,6 +1,9 @@
 // Signs in, and long-polls the place that the board renders.
 
+import "./files.js";
 import "./forms.js";
+import "./pulls.js";
+import "./trust.js";
 import { closest, one } from "./elements.js";
 import { address, isBusy, leave, page, show } from "./place.js";
 import { Refusal, SESSION, ask, reason } from "./requests.js";

@@ -45,6 +45,9 @@ export function show(markup, at) {
     const isLost = (/** @type {Element} */ form) => !next.querySelector(`#${CSS.escape(form.getAttribute("id") ?? "")}`);
     // A moment without a leader must not cost typed text.
     if (next.querySelector("[data-missing]") && all(page, "form[data-edited]").some(isLost)) next.dataset.own = "";
+    const [text, newer] = [page.querySelector("#text:not([data-edited])"), next.querySelector("#text")];
+    // An editor follows its file until somebody types.
+    if (text?.getAttribute("data-version") !== newer?.getAttribute("data-version")) text?.remove();
     const isFirst = !page.querySelector("main");
     morph(page, fresh);
     page.hidden = false;
@@ -92,7 +95,7 @@ function connect() {
     }
 }
 
-/** Hides the ready apps that lack a word of the search. */
+/** Hides the apps that lack a word of the search. */
 function search() {
     const field = page.querySelector("#search");
     if (!(field instanceof HTMLInputElement)) return;
@@ -116,7 +119,7 @@ export function leave(isExpired) {
 
 /** True if loading the page again would lose something. */
 export function isBusy() {
-    return drafts.size > 0 || page.querySelector(`${DRAFT}, [data-shell], [data-done]`) !== null;
+    return drafts.size > 0 || document.querySelector(`${DRAFT}, [data-shell], [data-done], #uploads:not([hidden])`) !== null;
 }
 
 /**
@@ -132,7 +135,10 @@ export function tell(text, isWell) {
 
 page.addEventListener("input", search);
 page.addEventListener("pointerdown", () => (said.hidden = true));
-addEventListener("hashchange", () => page.querySelector("main")?.setAttribute("aria-busy", "true"));
+addEventListener("hashchange", () => {
+    page.querySelector("main")?.setAttribute("aria-busy", "true");
+    if (said.matches(".bad")) said.hidden = true;
+});
 
 page.addEventListener("click", (event) => {
     if (!closest(event, "[data-act=hide-steps]")) return;
@@ -142,5 +148,5 @@ page.addEventListener("click", (event) => {
 document.body.classList.toggle(NO_STEPS, localStorage.getItem(NO_STEPS) !== null);
 
 addEventListener("beforeunload", (event) => {
-    if ([page, ...drafts.values()].some((place) => place.querySelector("#editor[data-edited]"))) event.preventDefault();
+    if ([page, ...drafts.values()].some((place) => place.querySelector(":is(#editor, #text)[data-edited]"))) event.preventDefault();
 });

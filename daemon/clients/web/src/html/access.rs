@@ -24,7 +24,7 @@ pub(super) fn tab(view: &View<'_>) -> Markup {
         p.quiet { "Everyone who signed in with the old password has to sign in again." }
     };
     let context = html! {
-        (input("For whom", "name").example("ann's laptop").required())
+        (input("For whom", "name").example("anns-laptop").required())
         (select("Role", "role", &ROLES, "deploy"))
         (input("Days until it expires", "days").kind("number").value("365").required())
         p.quiet { "Then run " code { "docker context import NAME FILE" } " on that computer." }

@@ -39,21 +39,25 @@ fn catalogue(view: &View<'_>, apps: &[App<'_>]) -> Markup {
             section.group {
                 h2 { (group[0].category) }
                 ul.cards.ready {
-                    @for ready in group {
-                        li.card.app data-words={ (ready.name) " " (ready.title) " " (ready.summary) " " (ready.category) " " (ready.words) } {
-                            (icon(&ready.name))
-                            div {
-                                h3 { a.name href=(link(&["add", "ready", &ready.name])) { (ready.title) } }
-                                p.quiet { (ready.summary) }
-                                @if apps.iter().any(|app| app.name == ready.name) { p.state.well { "Installed" } }
-                            }
-                        }
-                    }
+                    @for ready in group { (card(ready, apps.iter().any(|app| app.name == ready.name))) }
                 }
             }
         }
         p.none #no-match { "No ready app matches. Most apps have a compose file in their own guide: " a href="#/add/file" { "paste it" } "." }
         (removed(view))
+    }
+}
+
+pub(super) fn card(ready: &Ready, is_installed: bool) -> Markup {
+    html! {
+        li.card.app data-words={ (ready.name) " " (ready.title) " " (ready.summary) " " (ready.category) " " (ready.words) } {
+            (icon(&ready.name))
+            div {
+                h3 { a.name href=(link(&["add", "ready", &ready.name])) { (ready.title) } }
+                p.quiet { (ready.summary) }
+                @if is_installed { p.state.well { "Installed" } }
+            }
+        }
     }
 }
 
@@ -116,7 +120,7 @@ fn questions(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
                     @for field in &ready.fields { (question(view, field, last, home)) }
                 };
                 div #questions data-own { (Target("/stack", &[("ready", &ready.name)]).fields("ready", fields, ("start", "Install"))) }
-                @if last.is_some_and(|last| ready.is_origin_of(last) && last.file != ready.file()) { (upgrade(ready)) }
+                @if let Some(last) = last.filter(|last| ready.is_origin_of(last)) { (upgrade(ready, last.file != ready.file())) }
             }
             Err(note) => (note),
         }
@@ -244,11 +248,17 @@ fn equipment(node: &model::Node, disks: &[model::DataDisk]) -> String {
     ])
 }
 
-/// The step from an installed file to the catalog's.
-fn upgrade(ready: &Ready) -> Markup {
+/// The step from an installed file to the catalog's. The form stays once the files are the same, as it shows the step's result.
+fn upgrade(ready: &Ready, differs: bool) -> Markup {
     let content = html! {
-        p { "This release's catalog has another file for the app. Taking it replaces the installed file, with any edits." }
-        button name="act" value="check" { "See what would change" }
+        div {
+            @if differs {
+                p { "This release's catalog has another file for the app. Taking it replaces the installed file, with any edits." }
+                button name="act" value="check" { "See what would change" }
+            } @else {
+                p { "The app has the file of this release's catalog." }
+            }
+        }
         div data-result data-own {}
     };
     let hidden = [("ready", ready.name.as_str()), (UPGRADE, "on")];

@@ -6,7 +6,7 @@ use crate::addresses::{certificate_state, url};
 use crate::view::{View, unavailable};
 use maud::{Markup, html};
 use model::FloatingStatus;
-use model::https::{AUTHORITY_PATH, AuthorityStatus, HttpsStatus, RouteStatus};
+use model::https::{HttpsStatus, RouteStatus};
 
 const HTTPS: Target<'_> = Target("/act/https", &[]);
 
@@ -20,7 +20,7 @@ pub(super) fn tab(view: &View<'_>) -> Markup {
         @match &view.state.https {
             Some(https) => {
                 (section("routes", "Names of apps", routes(view, https)))
-                @if let Some(local) = &https.authority { (section("authority", "Trust local names on this device", authority(local))) }
+                @if https.authority.is_some() { p { a href="#/trust" { "Trust the cluster on this device" } ", and local names open without a warning." } }
                 @if view.is_admin() { (section("acme", "Certificates for your own domain", acme(https))) }
             }
             None => (unavailable("The cluster does not report its routes.")),
@@ -99,25 +99,6 @@ fn route(view: &View<'_>, route: &RouteStatus) -> Markup {
                 (Target(HTTPS.0, &[("name", &certificate.name)]).buttons(&format!("renew-{}", route.name), &[("renew", "Try again")]))
             }
         }
-    }
-}
-
-fn authority(authority: &AuthorityStatus) -> Markup {
-    let steps = html! {
-        p {
-            b { "iPhone: " }
-            "open the link in Safari, and install the profile in Settings. Then turn the authority on in General > About > \
-             Certificate Trust Settings."
-        }
-        p { b { "Android: " } "open the link. Then search Settings for \"CA certificate\", and choose the downloaded file." }
-        p.quiet { "The phone shows the name " (authority.name) " and the SHA-256 fingerprint " code { (authority.fingerprint) } "." }
-    };
-    html! {
-        p {
-            a href=(AUTHORITY_PATH) { "Install the local authority" }
-            ", and browsers open local names without a warning. It can't vouch for names of the internet."
-        }
-        (fold("phones", "Steps on a phone …", steps))
     }
 }
 

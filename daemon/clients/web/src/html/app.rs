@@ -2,7 +2,7 @@
 
 use super::forms::Target;
 use super::parts::{self, head, tabs};
-use super::{apps, conditions, file, member, whole_app};
+use super::{app_data, apps, conditions, file, member, trust, whole_app};
 use crate::app::{App, Object};
 use crate::place::link;
 use crate::tasks;
@@ -18,6 +18,7 @@ pub(super) fn place(view: &View<'_>, app: Option<&App<'_>>, name: &str, rest: &[
     };
     let (tab, content) = match rest {
         [] | ["overview"] => ("overview", overview(view, app)),
+        ["data"] if view.is_admin() => ("data", app_data::tab(view, app)),
         ["log"] => ("log", log(view, app, None)?),
         ["log", id] => ("log", log(view, app, Some(id))?),
         ["file"] if view.may_deploy() => ("file", file::tab(view, name)),
@@ -27,6 +28,14 @@ pub(super) fn place(view: &View<'_>, app: Option<&App<'_>>, name: &str, rest: &[
         _ => return None,
     };
     let mut shown = vec![("overview", "Overview"), ("log", "Log")];
+    if view.is_admin()
+        && app
+            .members
+            .iter()
+            .any(|member| !member.object.mounts().is_empty())
+    {
+        shown.insert(1, ("data", "Data"));
+    }
     if view.may_deploy() {
         if app.is_stack() {
             shown.extend([("file", "File"), ("versions", "Versions")]);
@@ -35,7 +44,8 @@ pub(super) fn place(view: &View<'_>, app: Option<&App<'_>>, name: &str, rest: &[
     }
     let (level, state) = app.state();
     Some(html! {
-        (head(name, above, html! { (parts::state(level, &state)) (apps::open(app)) }))
+        (head(::apps::ready::title(name), above, html! { (parts::state(level, &state)) (apps::open(app)) }))
+        (trust::note())
         (tabs("App", &["apps", name], &shown, tab))
         (content)
     })
@@ -52,11 +62,31 @@ fn overview(view: &View<'_>, app: &App<'_>) -> Markup {
         subject.kind == model::SubjectKind::App && subject.name == app.name
             || rows.any(|row| row.id == subject.id && !is_said(row))
     };
+    // The progress bar must be in sight on a phone.
+    let rows = || app.members.iter().map(|member| &member.row);
+    let is_first_download = rows().any(|row| row.download.is_some()) && !rows().any(|row| row.is_running);
     html! {
         (conditions::section(view, "attention", false, &is_own))
-        (whole_app::card(view, app))
+        @if !is_first_download {
+            (whole_app::card(view, app))
+            @if view.is_admin() { (updates(view, app)) }
+        }
         @for one in &app.members { (member::overview(view, app, one, &usages)) }
     }
+}
+
+/// An update of one service takes the whole app along.
+fn updates(view: &View<'_>, app: &App<'_>) -> Markup {
+    let services = app.members.iter().filter_map(|member| match member.object {
+        Object::Service(service) => Some(service),
+        Object::Container(_) => None,
+    });
+    let mut offers = services.clone().map(|service| member::update(view, service));
+    let check = || {
+        Target("/act/app", &[("name", app.name)])
+            .buttons("check-updates", &[("check-updates", "Check for updates")])
+    };
+    html! { @if services.count() > 0 { (offers.find(|offer| !offer.0.is_empty()).unwrap_or_else(check)) } }
 }
 
 fn settings(view: &View<'_>, app: &App<'_>) -> Markup {
@@ -65,7 +95,10 @@ fn settings(view: &View<'_>, app: &App<'_>) -> Markup {
     html! {
         @if app.is_stack() {
             p.note.calm {
-                "Applying " a href=(link(&["apps", app.name, "file"])) { "the app's file" } " replaces these settings. Make lasting changes there."
+                "Each setting stays until you change the same value in " a href=(link(&["apps", app.name, "file"])) { "the app's file" } "."
+                @if ::apps::ready::find(app.name).is_some() {
+                    " Change its address and password with " a href=(link(&["add", "ready", app.name])) { "the answers of its installation" } ", which the program reads too."
+                }
             }
         }
         @for one in &app.members { (member::settings(view, app, one)) }

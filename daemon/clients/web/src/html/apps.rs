@@ -1,39 +1,100 @@
-//! The first place: all apps, with what needs attention above them.
+//! The first place: what needs attention, the boards, and all apps.
 
-use super::parts::{self, count, head, icon, joined};
-use super::{activity, backups, conditions, member};
+use super::parts::{self, head, icon};
+use super::{activity, add, backups, boards, conditions, member, no_quorum, trust};
 use crate::app::App;
-use crate::boards::size;
+use crate::boards::{Level, size};
 use crate::lookups::Query;
 use crate::place::link;
+use crate::rows::ago;
 use crate::usage::Usages;
-use crate::view::{View, unavailable};
+use crate::view::View;
+use apps::ready::{self, title};
 use maud::{Markup, html};
 use model::api;
-use model::{Condition, ConditionKind};
+use model::{AppStatus, Condition, ConditionKind};
+
+/// The ready apps that an empty cluster offers.
+const SUGGESTED: [&str; 6] = [
+    "immich",
+    "home-assistant",
+    "pi-hole",
+    "jellyfin",
+    "nextcloud",
+    "vaultwarden",
+];
+/// From so many apps on, the place has a search.
+const MANY: usize = 7;
+/// The most boards in the strip, and the most icons for one board.
+const MAX_BOARDS: usize = 12;
+const MAX_ICONS: usize = 8;
 
 pub(super) fn list(view: &View<'_>, apps: &[App<'_>]) -> Markup {
+    if view.state.silence.is_some() {
+        // The board's other conditions only repeat that there is no leader.
+        let is_shown = |condition: &Condition| condition.is_warning() && condition.remedy.is_some();
+        return html! {
+            (head("Apps", None, html! {}))
+            (no_quorum::note(view))
+            (conditions::section(view, "attention", true, &is_shown))
+            (no_quorum::last_apps(view))
+        };
+    }
     let usages = usages(view, apps);
-    let steps = first_steps(view);
+    let statuses = view.call(api::apps(None)).unwrap_or_default();
     // The app's own card says it better.
     let is_on_card = |condition: &Condition| {
         let mut rows = apps.iter().flat_map(|app| &app.members).map(|member| &member.row);
         condition.kind == ConditionKind::TasksFailing
             && rows.any(|row| row.id == condition.subject.id && row.remedy.is_some())
     };
-    let is_usable = view.state.silence.is_none();
+    let beside = html! {
+        @if apps.len() >= MANY { input #search type="search" aria-label="Search the apps" placeholder="Search" autocapitalize="none"; }
+        @if view.may_deploy() { a.button.first href="#/add" { "Add an app" } }
+    };
     html! {
-        (head("Apps", None, html! { @if view.may_deploy() && is_usable { a.button.first href="#/add" { "Add an app" } } }))
-        @if let Some(silence) = &view.state.silence { (unavailable(&format!("The cluster is unreachable. {silence}"))) }
+        (head("Apps", None, beside))
         (conditions::section(view, "attention", true, &|condition| condition.is_warning() && !is_on_card(condition)))
-        @if !apps.is_empty() {
-            ul.cards #apps { @for app in apps { (card(view, app, &usages)) } }
-        } @else if is_usable {
-            p.none { "No apps yet. An app is a program that your boards run for you, such as Pi-hole or Home Assistant." }
+        (trust::note())
+        (strip(view, apps))
+        @if apps.is_empty() { (suggestions(view)) } @else {
+            ul.cards #apps {
+                @for app in apps { (card(view, app, statuses.iter().find(|status| status.app.name == app.name), &usages)) }
+            }
+            p.none #no-match { "No app matches." }
         }
         (activity::under_way(view))
-        @if let Some(steps) = steps { (steps) }
+        @if let Some(steps) = first_steps(view) { (steps) }
         (conditions::section(view, "hints", true, &|condition| !condition.is_warning()))
+    }
+}
+
+fn suggestions(view: &View<'_>) -> Markup {
+    let cards = html! { ul.cards.ready { @for ready in SUGGESTED.into_iter().filter_map(ready::find) { (add::card(&ready, false)) } } };
+    match view.may_deploy() {
+        true => parts::section("suggested", "No apps yet. Start with one of these", cards),
+        false => html! { p.none { "No apps yet." } },
+    }
+}
+
+/// The boards, each with the icons of the apps that it runs.
+fn strip(view: &View<'_>, apps: &[App<'_>]) -> Markup {
+    let all = boards::all(view.state);
+    html! {
+        ul.strip #cluster aria-label="Boards" {
+            @for board in all.iter().take(MAX_BOARDS) {
+                @let here: Vec<&App<'_>> = apps.iter().filter(|app| app.boards(view.state).contains(&board.name.as_str())).collect();
+                li.card {
+                    div.title { a.name href=(link(&["boards", &board.id])) { (board.name) } (parts::state(board.level, board.state)) }
+                    div.icons {
+                        @for app in here.iter().take(MAX_ICONS) { span role="img" aria-label=(title(app.name)) { (icon(app.name)) } }
+                        @if here.len() > MAX_ICONS { span.quiet { "+" (here.len() - MAX_ICONS) } }
+                        @if here.is_empty() { span.quiet { "No apps" } }
+                    }
+                }
+            }
+            @if all.len() > MAX_BOARDS { li.card { a.name href="#/boards" { "And " (all.len() - MAX_BOARDS) " more" } } }
+        }
     }
 }
 
@@ -53,38 +114,69 @@ pub(super) fn usage(usages: &Usages, ids: &[&str]) -> String {
         .unwrap_or_default()
 }
 
-fn card(view: &View<'_>, app: &App<'_>, usages: &Usages) -> Markup {
+fn card(view: &View<'_>, app: &App<'_>, status: Option<&AppStatus>, usages: &Usages) -> Markup {
     let (level, state) = app.state();
     let ids: Vec<&str> = app.members.iter().map(|member| member.row.id.as_str()).collect();
     let noted = app.members.iter().filter(|member| !member.row.notes.is_empty());
-    let about = match &app.members[..] {
-        [only] => joined(&[&only.row.image, &only.row.place]),
-        all => count(all.len(), "service"),
-    };
+    let boards: Vec<String> = app.boards(view.state).into_iter().map(str::to_owned).collect();
+    let images: Vec<&str> = app
+        .members
+        .iter()
+        .map(|member| member.row.image.as_str())
+        .collect();
     html! {
-        li.card.app id={ "app-" (app.name) } {
+        li.card.app id={ "app-" (app.name) } data-words={ (app.name) " " (title(app.name)) " " (boards.join(" ")) " " (images.join(" ")) } {
             (icon(app.name))
             div {
-                h2 { a.name href=(link(&["apps", app.name])) { (app.name) } }
+                h2 { a.name href=(link(&["apps", app.name])) { (title(app.name)) } }
                 (parts::state(level, &state))
             }
             (open(app))
-            p.quiet { (about) br; (usage(usages, &ids)) }
+            @if let Some(status) = status { (marks(view, status)) }
+            p.quiet { (parts::joined(&[&model::first_names(&boards), &usage(usages, &ids)])) }
             @if let Some(member) = noted.min_by_key(|member| member.row.remedy.is_none()) { (member::notes(view, app, member)) }
         }
     }
 }
 
-/// The link to an app's own page, if it has one.
-pub(super) fn open(app: &App<'_>) -> Markup {
+/// Whether an app is saved, proved, and would survive a lost board.
+fn marks(view: &View<'_>, status: &AppStatus) -> Markup {
+    let backups = status
+        .volumes
+        .iter()
+        .map(|volume| volume.last_backup.as_ref().map(|backup| backup.time));
+    let rehearsals = status.app.rehearsals.clone().unwrap_or_default();
+    let proved = match (rehearsals.failure, rehearsals.proved_at) {
+        (Some(_), _) => (Level::Warm, "Proof failed"),
+        (None, Some(_)) => (Level::Well, "Proved"),
+        (None, None) => (Level::Quiet, "Not proved"),
+    };
+    let mark = |level: Level, text: &str| html! { li class=(level.class()) { (text) } };
     html! {
-        @if let Some(url) = app.url() { a.button.open href=(url) target="_blank" rel="noreferrer" aria-label={ "Open " (app.name) } { "Open" } }
+        ul.marks {
+            // A volume without a backup counts as the oldest.
+            @match backups.min() {
+                None => {}
+                Some(None) => (mark(Level::Warm, "No backup")),
+                Some(Some(time)) => { (mark(Level::Well, &format!("Saved {}", ago(time, view.now)))) (mark(proved.0, proved.1)) }
+            }
+            @if status.survives() { (mark(Level::Well, "Survives a lost board")) } @else { (mark(Level::Quiet, "Stops with its board")) }
+        }
     }
+}
+
+/// The link to an app's own page, if it has one and runs.
+pub(super) fn open(app: &App<'_>) -> Markup {
+    html! { @if let Some(url) = app.url() { (open_link(app.name, url)) } }
+}
+
+pub(super) fn open_link(app: &str, url: &str) -> Markup {
+    html! { a.button.open href=(url) target="_blank" rel="noreferrer" aria-label={ "Open " (title(app)) } { "Open" } }
 }
 
 /// What a safe cluster needs; none once it has all of it.
 fn first_steps(view: &View<'_>) -> Option<Markup> {
-    if !view.is_admin() || view.state.silence.is_some() {
+    if !view.is_admin() {
         return None;
     }
     let (secrets, alerts) = (view.secrets(), view.call(api::alerts()));

@@ -2,7 +2,7 @@
 
 use super::forms::{Target, input, select};
 use super::parts::{self, count, fact, fold, head, joined, section};
-use super::{activity, conditions, member, repository};
+use super::{activity, conditions, files, member, repository};
 use crate::actions::backups::USUAL_TIME;
 use crate::app::Object;
 use crate::boards::{Level, size};
@@ -122,6 +122,30 @@ fn snapshots(view: &View<'_>) -> Result<Vec<Snapshot>, Markup> {
     Ok(all)
 }
 
+/// The same, and none while backups are not set up.
+pub(super) fn all_snapshots(view: &View<'_>) -> Result<Vec<Snapshot>, Markup> {
+    match settings(&view.secrets()?) {
+        Some(_) => snapshots(view),
+        None => Ok(Vec::new()),
+    }
+}
+
+/// The field that chooses among a volume's backups; none if it has no backup.
+pub(super) fn choice(view: &View<'_>, volume: &str) -> Option<Markup> {
+    let mut all = all_snapshots(view).ok()?;
+    all.retain(|one| one.volume() == Some(volume) && !one.twin);
+    let times: Vec<String> = all
+        .iter()
+        .map(|one| joined(&[&time(view, one), one.defect().unwrap_or_default()]))
+        .collect();
+    let options: Vec<(&str, &str)> = all
+        .iter()
+        .zip(&times)
+        .map(|(one, time)| (one.id.as_str(), time.as_str()))
+        .collect();
+    (!all.is_empty()).then(|| select("From the backup of", "snapshot", &options, ""))
+}
+
 fn time(view: &View<'_>, snapshot: &Snapshot) -> String {
     snapshot
         .time
@@ -238,15 +262,22 @@ fn folder(view: &View<'_>, name: &str, snapshot: &Snapshot, path: &[&str]) -> Ma
     let row = |at: usize, entry: &Value| {
         let file = entry["Name"].as_str().unwrap_or_default();
         let below = [path, &[file]].concat();
-        let download =
-            html! { button name="act" value="download" aria-label={ "Download " (file) } { "Download" } };
+        let button = |act: &str, label: &str| html! { button name="act" value=(act) aria-label={ (label) " " (file) } { (label) } };
+        let hidden = [
+            ("volume", name),
+            ("snapshot", &snapshot.id),
+            ("path", &below.join("/")),
+        ];
         html! {
             li {
                 @if entry["Kind"] == "folder" { a href=(place(&below)) { (file) "/" } } @else {
                     div { (file) " " span.quiet { (size(entry["Size"].as_u64().unwrap_or_default())) } }
                 }
                 @if entry["Kind"] == "file" {
-                    (Target(TO, &[("volume", name), ("snapshot", &snapshot.id), ("path", &below.join("/"))]).form(&format!("file-{at}"), "buttons", download))
+                    div.buttons {
+                        (Target(TO, &hidden).form(&format!("file-{at}"), "buttons", button("download", "Download")))
+                        (Target(files::TO, &hidden).form(&format!("back-{at}"), "fields", html! { (button("put-back", "Put back")) div data-result data-own {} }))
+                    }
                 }
             }
         }
@@ -256,7 +287,7 @@ fn folder(view: &View<'_>, name: &str, snapshot: &Snapshot, path: &[&str]) -> Ma
         @match listing {
             Ok(listing) => {
                 ul.tasks #files { @for (at, entry) in listing["Entries"].as_array().into_iter().flatten().enumerate() { (row(at, entry)) } }
-                @if let Some(more @ 1..) = listing["More"].as_u64() { p.quiet { "And " (more) " more. Restore the backup as a new volume to get them." } }
+                @if let Some(more @ 1..) = listing["More"].as_u64() { p.quiet { "And " (more) " more. Put any of them back by its name, in the volume's files." } }
             }
             Err(note) => (note),
         }

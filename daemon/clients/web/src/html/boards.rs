@@ -1,22 +1,24 @@
 //! The boards: all of them, one in detail, and a standby's takeover.
 
-use super::forms::Target;
-use super::parts::{self, count, fact, head, section};
+use super::forms::{Target, input};
+use super::parts::{self, count, fact, fold, head, section};
 use super::{conditions, graph, new_board};
-use crate::app::{App, Object};
+use crate::app::App;
 use crate::boards::{Board, Gauge, Level};
 use crate::cluster::ClusterState;
 use crate::history::Day;
+use crate::lookups::Query;
 use crate::order;
 use crate::place::link;
 use crate::view::View;
 use maud::{Markup, html};
 use model::api;
-use model::{Availability, Node, NodeState, SubjectKind, TakeoverStatus, TaskState};
+use model::settings::TIME_ZONE;
+use model::{Availability, Node, NodeState, SubjectKind, TakeoverStatus};
 
 pub(super) const ABOVE: Option<(&str, &str)> = Some(("#/boards", "Boards"));
 /// Explains what removing a board does.
-const FORGOTTEN: &str = "Only for a board that is permanently lost. The cluster forgets the board, and all containers and \
+pub(super) const FORGOTTEN: &str = "Only for a board that is permanently lost. The cluster forgets the board, and all containers and \
      volumes that only it has. If the board returns, it does not rejoin until you run docker swarm join on it.";
 const DRAINED: &str = "Its services move to other boards, with their volumes. Services that can only run here stop until it runs services again.";
 
@@ -54,12 +56,13 @@ pub(super) fn place(
 fn list(view: &View<'_>) -> Markup {
     let buttons = html! {
         div.buttons {
-            @if view.is_admin() && view.state.has_images() { a.button href="#/boards/update" { "Update" } }
+            @if view.is_admin() && view.state.has_images() { a.button href="#/boards/update" { "Check for updates" } }
             a.button href="#/boards/add" { "Add a board" }
         }
     };
     html! {
         (head("Boards", None, buttons))
+        @if view.state.silence.is_some() { (super::no_quorum::note(view)) }
         (conditions::section(view, "attention", true, &|condition| condition.subject.kind == SubjectKind::Board))
         ul.cards #boards {
             @for board in all(view.state) {
@@ -75,6 +78,26 @@ fn list(view: &View<'_>) -> Markup {
                 }
             }
         }
+        @if view.is_admin() && view.state.silence.is_none() && view.state.has_images() { (of_all_boards(view)) }
+    }
+}
+
+fn of_all_boards(view: &View<'_>) -> Markup {
+    const OFF: &str =
+        "All apps stop, and the boards switch off together. They start again when you reconnect their power.";
+    let target = Target("/act/boards", &[]);
+    let set = view
+        .get::<model::Cluster>(Query::api("/swarm"))
+        .ok()
+        .and_then(|cluster| TIME_ZONE.get(&cluster.spec));
+    let set = set.map(|zone| zone.to_string());
+    let zone = input("Time zone", "zone")
+        .value(set.as_deref().unwrap_or(view.zone))
+        .hint("Leave it empty for the zone on each board's card.");
+    let summary = format!("Time zone: {} …", set.as_deref().unwrap_or("as on the cards"));
+    html! {
+        (fold("time-zone", &summary, target.line("time-zone-form", &zone, ("time-zone", "Save"))))
+        (target.confirm("shut-down", OFF, ("shut-down", "Shut down all boards")))
     }
 }
 
@@ -93,21 +116,10 @@ pub(super) fn meter(gauge: &Gauge) -> Markup {
 fn board(view: &View<'_>, apps: &[App<'_>], node: &Node, days: &[Day]) -> Markup {
     let report = view.state.reports.get(&node.id);
     let board = Board::of_node(node, report, &view.state.conditions);
-    let runs = |service: &model::Service| {
-        let mut tasks = view
-            .state
-            .tasks
-            .iter()
-            .filter(|task| task.service_id == service.id);
-        tasks.any(|task| task.node_id.as_ref() == Some(&node.id) && task.status.state == TaskState::Running)
-    };
-    let is_here = |app: &&App<'_>| {
-        app.members.iter().any(|member| match member.object {
-            Object::Service(service) => runs(service),
-            Object::Container(_) => member.row.place == board.name,
-        })
-    };
-    let here: Vec<&str> = apps.iter().filter(is_here).map(|app| app.name).collect();
+    let here = apps
+        .iter()
+        .filter(|app| app.boards(view.state).contains(&board.name.as_str()));
+    let here: Vec<&str> = here.map(|app| app.name).collect();
     let cores = node
         .description
         .resources
@@ -120,7 +132,7 @@ fn board(view: &View<'_>, apps: &[App<'_>], node: &Node, days: &[Day]) -> Markup
             (gauges(&board.gauges))
             dl.facts {
                 (fact("Board", &board.about.join(" · ")))
-                @if !here.is_empty() { div { dt { "Apps" } dd.ports { @for name in here { a href=(link(&["apps", name])) { (name) } } } } }
+                @if !here.is_empty() { div { dt { "Apps" } dd.ports { @for name in here { a href=(link(&["apps", name])) { (apps::ready::title(name)) } } } } }
                 @if let Some(cores) = cores { (fact("Processor", &count(cores, "core"))) }
                 @for gauge in board.gauges.iter().filter(|gauge| !gauge.amount.is_empty()) { (fact(gauge.name, &format!("{} used", gauge.amount))) }
                 @if let Some(address) = &node.status.addr { (fact("Address", address)) }
@@ -142,6 +154,7 @@ fn actions(node: &Node, board: &Board) -> Markup {
     let target = Target(&to, &[]);
     html! {
         @if !is_lost { (target.buttons("blink", &[("blink", "Blink its light")])) }
+        @if !is_lost && node.runs_image() { (fold("wifi", "Wi-Fi …", target.fields("wifi-form", wifi(), ("wifi", "Save")))) }
         @if node.spec.availability == Availability::Active {
             (target.confirm("drain", DRAINED, ("drain", "Move its services away")))
         } @else if !node.description.witness {
@@ -152,6 +165,15 @@ fn actions(node: &Node, board: &Board) -> Markup {
         } @else {
             (target.confirm("restart", "The board will be offline for a minute or two.", ("restart", &format!("Restart {}", board.name))))
         }
+    }
+}
+
+fn wifi() -> Markup {
+    html! {
+        p { "The board joins this network at its next restart. If it has no cable and the password is wrong, correct bramble.toml on its card." }
+        (input("Network", "ssid").required())
+        (input("Its password", "passphrase").kind("password"))
+        (input("Country", "country").example("DE").hint("Two letters. Leave it empty to keep the card's."))
     }
 }
 

@@ -43,7 +43,10 @@ pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Mark
         @if !row.notes.is_empty() {
             div class=(note_class(row.level)) {
                 @for note in row.notes.iter().rev() { p { (note) } }
-                @if let Some((done, all)) = row.download { meter aria-hidden="true" min="0" max=(all) value=(done) {} }
+                @if let Some((done, all)) = row.download {
+                    meter aria-hidden="true" min="0" max=(all) value=(done) data-pull=(row.id) {}
+                    p data-own {}
+                }
                 @if !steps.is_empty() { div.buttons { @for (link, label) in steps { a.button href=(link) { (label) } } } }
             }
         }
@@ -71,7 +74,6 @@ pub(super) fn overview(view: &View<'_>, app: &App<'_>, member: &Member<'_>, usag
             @match member.object {
                 Object::Service(service) => {
                     (task_list(view, app, &row.id))
-                    @if view.is_admin() { (update(view, service)) }
                     @if view.may_deploy() { (service_buttons(service, true)) }
                 }
                 Object::Container(container) => {
@@ -114,7 +116,7 @@ fn task_list(view: &View<'_>, app: &App<'_>, service: &str) -> Markup {
 }
 
 /// A newer image of the service's tag, or the choice after a failed update.
-fn update(view: &View<'_>, service: &Service) -> Markup {
+pub(super) fn update(view: &View<'_>, service: &Service) -> Markup {
     let (Some(updates), to) = (&service.updates, format!("/act/updates/{}", service.id)) else {
         return html! {};
     };
@@ -203,7 +205,7 @@ pub(super) fn settings(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> M
             @match member.object {
                 Object::Service(service) => {
                     (image(service.spec.image()))
-                    (service_settings(service, target))
+                    (service_settings(view, service, target))
                     // A stack's last service goes with the stack.
                     @if !app.is_stack() || app.members.len() > 1 { (remove("The service's containers stop now. Its volumes stay.")) }
                 }
@@ -220,7 +222,7 @@ pub(super) fn settings(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> M
     }
 }
 
-fn service_settings(service: &Service, target: Target<'_>) -> Markup {
+fn service_settings(view: &View<'_>, service: &Service, target: Target<'_>) -> Markup {
     let id = |form: &str| format!("{form}-{}", service.id);
     let label = |name: &str| service.spec.labels.get(name).map_or("", String::as_str);
     let container = service.spec.task_template.container_spec.as_ref();
@@ -238,12 +240,17 @@ fn service_settings(service: &Service, target: Target<'_>) -> Markup {
         .value(&text)
         .example("TZ=Europe/London");
     html! {
-        @if let Some(replicas) = service.spec.replicas() {
+        // A second replica would write to the same files. Such an app is protected instead.
+        @if let Some(replicas) = service.spec.replicas().filter(|replicas| *replicas != 1 || spec::data_places(&service.spec).is_empty()) {
             (target.line(&id("scale"), &input("Replicas", "value").kind("number").value(&replicas.to_string()).required(), ("scale", "Set")))
         }
         (target.line(&id("route"), &route, ("route", "Save")))
         @if !label(spec::ROUTE_LABEL).is_empty() {
             (target.line(&id("sign-in"), &check_box("Ask for the password for apps at this address", "value", label(spec::SIGN_IN_LABEL) == "true"), ("sign-in", "Save")))
+            @if view.is_admin() {
+                @let is_open = label(spec::owner_settings::REACH_LABEL) == "internet";
+                (target.line(&id("reach"), &check_box("Answer the whole internet at this address, not only the home and its devices", "value", is_open), ("reach", "Save")))
+            }
         }
         // One line cannot hold a value with line breaks.
         @if !variables.iter().any(|variable| variable.contains(['\n', '\r'])) {

@@ -6,6 +6,7 @@ pub(crate) mod add;
 mod addresses;
 mod alerts;
 mod app;
+mod app_data;
 mod apps;
 mod backups;
 mod boards;
@@ -13,16 +14,21 @@ mod conditions;
 pub(crate) mod devices;
 mod difference;
 pub(crate) mod file;
+pub(crate) mod files;
 mod forms;
 mod graph;
+mod import;
 mod member;
 mod new_board;
+mod no_quorum;
 mod parts;
+mod remedies;
 pub(crate) mod repository;
 mod secrets;
 mod shell;
 mod storage;
 mod summary;
+mod trust;
 pub(crate) mod update;
 mod volume;
 mod whole_app;
@@ -33,7 +39,7 @@ use crate::history::Day;
 use crate::place::{link, segments};
 use crate::rows::{Row, in_url};
 use crate::update::Progress;
-use crate::view::{View, unavailable};
+use crate::view::View;
 use maud::{Markup, html};
 use model::NodeState;
 
@@ -93,12 +99,20 @@ pub(crate) fn place(
         ("boards", _) => boards::place(view, &apps, rest, days),
         ("storage", []) => Some(storage::place(view, &apps)),
         ("storage", [name]) => volume::place(view, &apps, name),
+        ("files", [volume, rest @ ..]) if view.is_admin() => files::place(view, volume, rest),
+        ("import", [volume, rest @ ..]) if view.is_admin() => import::place(view, volume, rest),
+        ("trust", []) => Some(trust::place(view)),
         ("backups", _) => backups::place(view, rest),
         ("activity", _) => activity::place(view, rest),
         ("settings", [] | [_]) => settings(view, rest.first().copied().unwrap_or("addresses")),
         _ => None,
     };
-    let section = if section == "add" { "apps" } else { section };
+    let section = match section {
+        "add" => "apps",
+        "files" | "import" => "storage",
+        "trust" => "settings",
+        other => other,
+    };
     let rows: Vec<Row> = apps
         .iter()
         .flat_map(|app| &app.members)
@@ -159,9 +173,9 @@ fn navigation(section: &str) -> Markup {
 fn missing(view: &View<'_>) -> Markup {
     html! {
         @match &view.state.silence {
-            Some(silence) => {
+            Some(_) => {
                 (parts::head("No answer", None, html! {}))
-                (unavailable(&format!("The cluster is unreachable. {silence}")))
+                (no_quorum::note(view))
             }
             None => {
                 (parts::head("Not found", Some(("#/apps", "Apps")), html! {}))

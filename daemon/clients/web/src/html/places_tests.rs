@@ -65,16 +65,22 @@ fn answer(query: &Query) -> Option<Value> {
             "/bramble/disks" => {
                 json!({ "Disks": [{ "Model": EVIL, "State": "unused", "Contents": [EVIL], "Consent": "c" }] })
             }
+            path if path.contains("/files/") => {
+                let entries = json!([{ "Name": EVIL, "Kind": "file" }, { "Name": EVIL, "Kind": "link" }]);
+                json!({ "Entry": { "Kind": "folder" }, "Entries": entries, "Next": EVIL })
+            }
             "/bramble/alerts" => json!({ "Targets": [{ "Name": EVIL, "Server": EVIL }] }),
             "/bramble/history" => json!({ "Entries": [{ "Name": EVIL, "Message": EVIL }] }),
             _ => return None,
         },
         Query::Usage => return None,
+        Query::Text(..) => json!(EVIL),
     })
 }
 
 /// Places with names in them, each with the least role that sees it.
-const PLACES: [(AccessRole, &[&str]); 19] = [
+const PLACES: [(AccessRole, &[&str]); 20] = [
+    (AccessRole::Admin, &["files", EVIL, EVIL]),
     (AccessRole::View, &["apps"]),
     (AccessRole::View, &["apps", EVIL]),
     (AccessRole::View, &["apps", "box"]),

@@ -86,7 +86,7 @@ pub(super) fn choices(view: &View<'_>, which: BackupPlace, is_first: bool) -> Ma
             (input("Access key", "id").required())
             (input("Secret key", "secret").kind("password").required())
         }))
-        (form("rest", "On a restic REST server", html! { (place("URL", "http://nas:8000/")) }))
+        (form("rest", "On a restic REST server", html! { (place("URL", "http://nas:8000/")) (input("User, if it asks for one", "user")) (input("Password", "password").kind("password")) }))
         (form("folder", "In a folder of a board", html! { (select("Board", "board", &boards, "")) (place("Folder", "/mnt/usb/backups")) }))
     };
     section("choices", "Where should they go?", all)

@@ -21,6 +21,7 @@ pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Marku
                     p #lost .note hidden {}
                     p #said .note hidden {}
                 }
+                div #uploads .note.calm role="region" aria-label="Uploads" hidden { p {} meter aria-hidden="true" {} button.plain type="button" {} }
                 div #entrance role="main" hidden { (sign_in(name, encrypted)) }
                 div #page hidden {}
                 noscript { p.note { "This page needs JavaScript." } }

@@ -13,6 +13,8 @@ use maud::{Markup, html};
 use model::api;
 use model::{DataDisk, DiskState, SubjectKind};
 
+pub(super) const FORGOTTEN: &str = "Only for a disk that is gone for good. The cluster stops waiting for it.";
+
 pub(super) fn place(view: &View<'_>, apps: &[App<'_>]) -> Markup {
     html! {
         (head("Storage", None, html! {}))
@@ -63,14 +65,13 @@ fn cards(view: &View<'_>) -> Markup {
                 } }
             }
         }
-        @if view.is_admin() {
-            (Target("/act/storage", &[]).confirm(
-                "prune",
-                "Deletes the images that no app uses, on all boards. Volumes stay. An image that you built yourself and never pushed is lost.",
-                ("prune", "Free space"),
-            ))
-        }
+        @if view.is_admin() { (prune("prune")) }
     }
+}
+
+pub(super) fn prune(id: &str) -> Markup {
+    let means = "Deletes the images that no app uses, on all boards. Volumes stay. An image that you built yourself and never pushed is lost.";
+    Target("/act/storage", &[]).confirm(id, means, ("prune", "Free space"))
 }
 
 /// The boards' disks, without those that they start from.
@@ -120,7 +121,10 @@ fn disk(view: &View<'_>, disk: &DataDisk) -> Markup {
                 p.quiet { (joined(&[&disk.board, disk.id(), &free, &disk.health.summary()])) }
             }
             @if !disk.message.is_empty() { p.note { (disk.message) } }
-            @if !disk.volumes.is_empty() { p { "Volumes: " (disk.volumes.join(", ")) } }
+            @if !disk.volumes.is_empty() { p.ports { "Volumes:" @for name in &disk.volumes { a href=(link(&["storage", name])) { (name) } } } }
+            @if disk.state == DiskState::Unused && !disk.readable.is_empty() {
+                p { "To copy its files, open the files of a volume on " (disk.board) ", and choose Copy from a disk." }
+            }
             @if view.is_admin() {
                 @match disk.state {
                     DiskState::InUse => (target.confirm(&id("eject"), "The apps that use it stop until it is back.", ("eject", "Eject"))),
@@ -129,7 +133,7 @@ fn disk(view: &View<'_>, disk: &DataDisk) -> Markup {
                     _ => {}
                 }
                 @if matches!(disk.state, DiskState::Missing | DiskState::Ejected) {
-                    (target.confirm(&id("forget"), "Only for a disk that is gone for good. The cluster stops waiting for it.", ("forget", "Forget")))
+                    (target.confirm(&id("forget"), FORGOTTEN, ("forget", "Forget")))
                 }
                 @if disk.consent.is_some() {
                     (target.confirm(&id("erase"), &format!("Everything on this disk is lost. {contents}"), ("erase", "Erase and use")))

@@ -24,7 +24,7 @@ pub(crate) fn place(view: &View<'_>, own: Option<&Progress>) -> Markup {
         (head("Update the boards", Some(("#/boards", "Boards")), html! {}))
         @if let Some(last) = last { (progress(last)) }
         @if !is_under_way {
-            @if let Some(release) = release { (latest(release)) }
+            (latest(release))
             (form())
         }
     }
@@ -46,12 +46,12 @@ fn progress(progress: &Progress) -> Markup {
     }
 }
 
-fn latest(release: &Condition) -> Markup {
+fn latest(release: Option<&Condition>) -> Markup {
     html! {
         form.fields #latest method="post" action="/update" {
-            p { (release.message) "." }
+            @if let Some(release) = release { p { (release.message) "." } }
             input type="hidden" name="url" value=(LATEST);
-            button.first name="act" value="check" { "Install it …" }
+            button.first name="act" value="check" { @if release.is_some() { "Install it …" } @else { "Look for a new release" } }
             div data-result data-own {}
         }
     }
@@ -63,7 +63,7 @@ fn form() -> Markup {
             p { "A bundle is a system image for your boards, built by " code { "image/bundle" } "." }
             label { "Bundle file (.raucb)" input type="file" accept=".raucb" data-upload="/update/bundle"; }
             label { "Or the bundle's URL" input name="url" type="url" placeholder="https://…"; }
-            button.first name="act" value="check" { "Check" }
+            button name="act" value="check" { "Check" }
             div data-result data-own {}
         }
     }

@@ -2,16 +2,18 @@
 
 use super::forms::{Target, check_box, input, select};
 use super::parts::{self, fact, fold, head, joined};
-use super::{conditions, storage};
+use super::{backups, conditions, storage};
+use crate::actions::files::link_to;
 use crate::app::App;
 use crate::boards::{Level, size};
 use crate::lookups::Query;
 use crate::place::link;
-use crate::view::View;
+use crate::view::{View, unavailable};
 use maud::{Markup, html};
 use model::{CARD, ConditionKind, DiskState, Node, NodeState, REPLICATED, Subject, Volume, VolumeStatus};
 use serde::Deserialize;
 use std::collections::BTreeSet;
+use workflows::files::Place;
 
 const TO: &str = "/act/storage";
 
@@ -31,6 +33,19 @@ pub(super) struct Listed {
 
 fn plain(volume: &Volume) -> &str {
     volume.name.rsplit('/').next().unwrap_or_default()
+}
+
+/// The volume that a listed or a plain name stands for, and the place of its files.
+pub(super) fn files_of(view: &View<'_>, name: &str) -> Option<Result<Place, Markup>> {
+    let all = match view.get::<Volumes>(Query::api("/volumes")) {
+        Ok(listed) => listed.volumes?,
+        Err(note) => return Some(Err(note)),
+    };
+    let one = all
+        .iter()
+        .find(|one| one.name == name)
+        .or(all.iter().find(|one| plain(one) == name))?;
+    Some(Place::of(one, &view.state.nodes).map_err(|error| unavailable(&error.to_string())))
 }
 
 /// All volumes, or the note to show in their place.
@@ -128,8 +143,9 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Mar
         .or(all.iter().find(|one| plain(&one.volume) == name))?;
     let ((level, state), users, subject) =
         (one.state(), one.users(apps), Subject::volume(plain(&one.volume)));
+    let files = html! { @if view.is_admin() { a.button.first href=(link_to(name, "", &[])) { "Files" } } };
     Some(html! {
-        (head(name, above, parts::state(level, state)))
+        (head(name, above, html! { (parts::state(level, state)) (files) }))
         (conditions::section(view, "attention", false, &|condition| condition.subject == subject))
         div.card #facts {
             dl.facts {
@@ -169,12 +185,19 @@ fn actions(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> M
             (target.confirm("start-empty", "Its apps start on another board without any of these files. If the board returns, its files are kept.", ("start-empty", "Start without the data")))
         } @else {
             (fold("move", "Move …", target.fields("move-form", destinations(view, apps, one, all), ("move", "Move"))))
-            @if !one.is_replicated() { (fold("replicate", "Replicate …", target.fields("replicate-form", replicate, ("replicate", "Replicate")))) }
+            @if !one.is_replicated() { (fold("replicate", "Replicate …", target.fields("replicate-form", replicate, ("replicate", "Replicate"))))
+            } @else {
+                (fold("enlarge", "Enlarge …", target.line("enlarge-form", &input("New size in GB", "size").kind("number").required(), ("enlarge", "Enlarge"))))
+            }
         }
         @if !status.also_on.is_empty() || one.volume.name != name {
             (target.confirm("use", "Other boards have a volume of this name too. The apps switch to this board's files; none are deleted.", ("use", "Use this copy")))
         }
         @if view.state.conditions.iter().any(is_unavailable) {
+            @if let Some(choice) = backups::choice(view, name) {
+                @let fields = html! { p { "Only if its boards are gone for good. All changes since the backup are lost." } (choice) };
+                (fold("lost", "Restore a backup in its place …", Target(backups::TO, &hidden).fields("lost-form", fields, ("restore-lost", "Restore"))))
+            }
             @for copy in status.copies.iter().filter(|copy| !copy.is_in_step()) {
                 @if let Ok(means) = workflows::volume::outdated_consequence(&one.volume, &copy.board) {
                     @let label = format!("Continue with the older copy on {}", copy.board);

@@ -4,6 +4,7 @@ use super::forms::{Target, input, select};
 use super::parts::{fact, fold, joined};
 use super::storage;
 use crate::app::App;
+use crate::order;
 use crate::view::View;
 use maud::{Markup, html};
 use model::api;
@@ -24,7 +25,7 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
             @if is_whole { p { (status.survival()) } }
             @if !status.volumes.is_empty() { dl.facts { @for volume in &status.volumes { (fact(&volume.name, &place(view, volume))) } } }
             @if status.volumes.iter().any(|volume| volume.last_backup.is_some()) { (proof(view, &status)) }
-            @if view.is_admin() && !is_whole { (recovery(view, &status)) }
+            @if view.is_admin() && !is_whole { (recovery(view, &status, "continue-app")) }
             @if view.may_deploy() { (run_buttons(target, &status)) }
             @if view.is_admin() && is_whole {
                 @if !status.volumes.is_empty() || status.app.board.is_some() { (moving(view, target)) }
@@ -68,7 +69,11 @@ fn run_buttons(target: Target<'_>, status: &AppStatus) -> Markup {
 
 fn boards<'a>(view: &View<'a>) -> impl Iterator<Item = &'a Node> {
     let all = view.state.nodes.iter();
-    all.filter(|node| node.status.state == NodeState::Ready && !node.description.witness)
+    let mut ready: Vec<&Node> = all
+        .filter(|node| node.status.state == NodeState::Ready && !node.description.witness)
+        .collect();
+    ready.sort_by_cached_key(|node| order::key(&node.description.hostname));
+    ready.into_iter()
 }
 
 fn choice(label: &str, places: &[(String, String)]) -> Markup {
@@ -130,7 +135,7 @@ fn protection(target: Target<'_>, status: &AppStatus) -> Markup {
     )
 }
 
-fn recovery(view: &View<'_>, status: &AppStatus) -> Markup {
+pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup {
     let (lost, loss) = (
         status.lost_boards.join(" and "),
         status.recovery_loss(&|time| view.time(time)),
@@ -143,6 +148,7 @@ fn recovery(view: &View<'_>, status: &AppStatus) -> Markup {
         return html! { p { "The app needs " (lost) ", as no backup can stand in for " (volume.name) ". " a href="#/storage" { "See the volumes" } } };
     }
     let places: Vec<_> = boards(view)
+        .filter(|node| node.spec.availability == model::Availability::Active)
         .map(|node| (node.id.to_string(), node.description.hostname.clone()))
         .collect();
     let snapshots = status.recovery_snapshots().join(" ");
@@ -153,8 +159,8 @@ fn recovery(view: &View<'_>, status: &AppStatus) -> Markup {
         "Continue from the last backup"
     };
     let fields = html! {
-        p { "The app needs " (lost) ". If that board can be repaired, wait for it. Otherwise continue on another board. " (loss.join(" ")) }
+        p { "The app needs its place on " (lost) ". If you can bring that back, wait for it. " (loss.join(" ")) }
         (choice("Board", &places))
     };
-    Target(TO, &hidden).fields("continue-app", fields, ("continue", label))
+    Target(TO, &hidden).fields(id, fields, ("continue", label))
 }

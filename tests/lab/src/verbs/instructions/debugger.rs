@@ -37,7 +37,7 @@ pub fn hide_capabilities(socket: &Path, bits: u64) -> Result<()> {
         if key == AT_HWCAP {
             let left = debugger.read(value)? & !bits;
             debugger.ask(&format!("M{value:x},8:{:016x}", left.swap_bytes()))?;
-            return debugger.ask("D;1").map(drop);
+            return debugger.detach();
         }
         at += 16;
     }
@@ -46,6 +46,15 @@ pub fn hide_capabilities(socket: &Path, bits: u64) -> Result<()> {
 struct Debugger(BufReader<UnixStream>);
 
 impl Debugger {
+    /// Names the process, whose ID differs between QEMU's releases: QEMU 10 crashes on a wrong ID.
+    fn detach(&mut self) -> Result<()> {
+        self.ask("qSupported:multiprocess+")?;
+        let thread = self.ask("qC")?;
+        let process = thread.strip_prefix("QCp").and_then(|ids| ids.split('.').next());
+        let process = process.with_context(|| format!("QEMU's debugger answered {thread:?}"))?;
+        self.ask(&format!("D;{process}")).map(drop)
+    }
+
     fn read(&mut self, address: u64) -> Result<u64> {
         word(&self.ask(&format!("m{address:x},8"))?)
     }

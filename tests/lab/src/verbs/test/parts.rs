@@ -131,7 +131,7 @@ const RELEASE_BUILD: Part = Part {
 };
 
 /// The parts that `--all` adds, in their order.
-pub const SECOND_TIER: [&Part; 31] = [
+pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
@@ -232,6 +232,24 @@ pub const SECOND_TIER: [&Part; 31] = [
         work: Work::Clusters(
             "package(bramble-e2e) and test(/^(alerts|cards|doctor|history|outside_registries|outside_world|page_tasks|settings|update)::/)",
         ),
+    },
+    &Part {
+        name: "e2e-page",
+        covers: "The page's first minutes and bad days, large uploads, copies from exFAT and NTFS",
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/clients/web",
+            "daemon/controllers/src/backend/files.rs",
+            "daemon/controllers/src/operations/import.rs",
+            "daemon/fsutil/src/file_tree",
+            "daemon/model/src/condition",
+            "daemon/storage/disks/src/reading.rs",
+            "tests/e2e/tests/page_bad_days",
+            "tests/e2e/tests/page_files",
+            "tests/e2e/tests/page_first_minutes",
+            "tests/e2e/tests/page_year",
+        ]],
+        work: Work::Clusters("package(bramble-e2e) and test(/^page_(bad_days|files|first_minutes|year)::/)"),
     },
     &Part {
         name: "stores",
@@ -552,7 +570,10 @@ mod tests {
         assert!(called("daemon/storage/drbd/src/lib.rs").contains(&"failover"));
         assert!(called("image/initramfs/init").contains(&"image-cuts"));
         assert_eq!(called("image/README.md"), [""; 0]);
-        assert_eq!(called("daemon/clients/web/src/app.rs"), ["e2e-boards"]);
+        assert_eq!(
+            called("daemon/clients/web/src/app.rs"),
+            ["e2e-boards", "e2e-page"]
+        );
     }
 
     #[test]

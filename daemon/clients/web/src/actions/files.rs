@@ -1,0 +1,142 @@
+//! Actions on the files of a volume. Uploads have a route of their own.
+
+use super::{Context, operation};
+use crate::form::{Fields, Reply};
+use crate::html;
+use crate::place::link;
+use crate::refusal::{Refusal, at, of_workflow};
+use client::Upload;
+use model::errdefs::{Error, Reason};
+use model::{AccessRole, FileChange, FileUpload, Import, OperationSpec, Replace, Timestamp, api, file_path};
+use workflows::files::Place;
+
+/// The link to a path of a volume. `options`: the cursor or the search of a listing.
+pub(crate) fn link_to(volume: &str, path: &str, options: &[&str]) -> String {
+    link(
+        &[
+            &["files", volume, &format!("/{}", path.trim_matches('/'))],
+            options,
+        ]
+        .concat(),
+    )
+}
+
+pub(crate) fn parent(path: &str) -> &str {
+    path.trim_end_matches('/')
+        .rsplit_once('/')
+        .map_or("", |(parent, _)| parent)
+}
+
+pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    context.require(AccessRole::Admin)?;
+    let (volume, path) = (form.required("volume")?, form.raw("path"));
+    let place = Place::find(&context.engine, volume).await?;
+    let go = |message: &str, path: &str| Reply::Go(message.to_owned(), link_to(volume, path, &[]));
+    let change = async |change| {
+        context
+            .engine
+            .call(api::change_files(&place.node, &place.volume, &change))
+            .await
+    };
+    Ok(match form.act() {
+        "search" => Reply::Go(
+            String::new(),
+            link_to(volume, path, &[&format!("search={}", form.text("search"))]),
+        ),
+        "download" => context.download(path, api::read_file(&place.node, &place.volume, path)),
+        "make-folder" => {
+            let folder = file_path(path, form.required("name")?);
+            change(FileChange::MakeFolder(folder.clone()))
+                .await
+                .map_err(at("name"))?;
+            go("The folder is made.", &folder)
+        }
+        "rename" => {
+            let to = form.required("to")?;
+            change(FileChange::Rename(path.to_owned(), to.to_owned()))
+                .await
+                .map_err(at("to"))?;
+            go("It has its new path.", to)
+        }
+        "remove" => {
+            change(FileChange::Remove(path.to_owned())).await?;
+            go(&format!("{path} is deleted."), parent(path))
+        }
+        "save" => {
+            save(context, &place, form).await.map_err(at("text"))?;
+            go(
+                &format!("{path} is saved. Most apps read it when they restart."),
+                parent(path),
+            )
+        }
+        "put-back" | "put-back-replacing" => Box::pin(put_back(context, &place, form)).await?,
+        "import" => {
+            let import = Import {
+                node: place.node.as_str().into(),
+                partition: form.required("partition")?.to_owned(),
+                from: form.raw("from").to_owned(),
+                volume: place.volume.clone(),
+                to: form.text("to").to_owned(),
+            };
+            operation::start(context, OperationSpec::Import(import)).await?
+        }
+        _ => return Err(form.unknown().into()),
+    })
+}
+
+/// Replaces only the version that the editor has shown. A text area has no line ends but its own, so the file's are put back.
+async fn save(context: &Context, place: &Place, form: &Fields) -> Result<(), Error> {
+    let text = form.raw("text").replace("\r\n", "\n");
+    let text = if form.is_set("crlf") {
+        text.replace('\n', "\r\n")
+    } else {
+        text
+    };
+    let upload = FileUpload {
+        path: form.raw("path").to_owned(),
+        size: Some(text.len() as u64),
+        modified: Timestamp::now(),
+        offset: Some(0),
+        replace: Replace::Version(form.text("version").parse().map_err(Error::internal)?),
+    };
+    let saved = context
+        .engine
+        .put(
+            upload.call(&place.node, &place.volume),
+            Upload::bytes(text.into_bytes()),
+        )
+        .await;
+    saved.map(drop).map_err(|error| match error.status() {
+        409 => Error::Conflict(format!(
+            "Nothing was saved: {error}. Copy your text, and load this page again."
+        )),
+        _ => error,
+    })
+}
+
+/// The field `name`, if the form has it, is below `path`.
+async fn put_back(context: &Context, place: &Place, form: &Fields) -> Result<Reply, Refusal> {
+    let path = match form.has("name") {
+        true => file_path(form.raw("path"), form.required("name")?),
+        false => form.raw("path").to_owned(),
+    };
+    let replace = if form.act() == "put-back" {
+        Replace::Nothing
+    } else {
+        Replace::Any
+    };
+    match place
+        .put_back(&context.engine, form.required("snapshot")?, &path, replace)
+        .await
+    {
+        Ok(()) => Ok(format!("{path} is back.").into()),
+        Err(error)
+            if error
+                .downcast_ref::<Error>()
+                .is_some_and(|error| error.is(Reason::AlreadyExists)) =>
+        {
+            Ok(Reply::Shown(html::files::replacing()))
+        }
+        Err(error) => Err(at("name")(of_workflow(error))),
+    }
+}

@@ -1,0 +1,113 @@
+//! The button for a condition's remedy: the action itself, or else a link to the place that has it.
+
+use super::forms::Target;
+use super::{backups, boards, member, storage, whole_app};
+use crate::place::link;
+use crate::view::View;
+use maud::{Markup, html};
+use model::{Condition, Remedy, RemedyAction as Action, Service, SubjectKind, api};
+
+fn service<'a>(view: &View<'a>, condition: &Condition) -> Option<&'a Service> {
+    view.state
+        .services
+        .iter()
+        .find(|service| service.id.as_str() == condition.subject.id)
+}
+
+/// The app of a condition about a service or an app.
+pub(super) fn app_of<'a>(view: &View<'a>, condition: &'a Condition) -> &'a str {
+    service(view, condition).map_or(condition.subject.name.as_str(), Service::app)
+}
+
+/// What to try before a remedy that gives something up.
+pub(super) fn by_hand(condition: &Condition) -> Option<&'static str> {
+    match condition.remedy.as_ref()?.action {
+        Action::RemoveBoard => Some("Check its power and its network cable."),
+        Action::ForgetDisk => Some("Plug the disk into any board."),
+        _ => None,
+    }
+}
+
+pub(super) fn button(view: &View<'_>, condition: &Condition) -> Markup {
+    let remedy = condition.remedy.as_ref();
+    let form = remedy
+        .filter(|_| view.is_admin())
+        .and_then(|remedy| form(view, condition, remedy));
+    let way = || {
+        remedy
+            .and_then(|remedy| place_of_remedy(view, condition, remedy))
+            .or_else(|| place_of_subject(view, condition))
+    };
+    form.unwrap_or_else(|| html! { @if let Some((link, label)) = way() { a.button href=(link) { (label) } } })
+}
+
+fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Remedy) -> Option<Markup> {
+    let subject = &condition.subject;
+    let id = &format!("remedy-{}-{}-{target}", condition.kind.as_str(), subject.id);
+    let to = |kind: &str| format!("/act/{kind}/{}", subject.id);
+    Some(match action {
+        Action::RemoveBoard => Target(&to("nodes"), &[]).confirm(
+            id,
+            boards::FORGOTTEN,
+            ("remove", &format!("Remove {}", subject.name)),
+        ),
+        Action::FreeSpace => storage::prune(id),
+        Action::UseDisk => Target(&to("disks"), &[("disk", target)]).buttons(id, &[("use", "Use it again")]),
+        Action::ForgetDisk => Target(&to("disks"), &[("disk", target)]).confirm(
+            id,
+            storage::FORGOTTEN,
+            ("forget", "Forget the disk"),
+        ),
+        Action::ContinueApp => {
+            let status = view.call(api::apps(Some(app_of(view, condition)))).ok()?.pop()?;
+            (!status.lost_boards.is_empty()).then(|| whole_app::recovery(view, &status, id))?
+        }
+        Action::RollBack => Target(&to("services"), &[]).buttons(id, &[("rollback", "Undo the last change")]),
+        Action::InstallImage | Action::SettleUpdate => member::update(view, service(view, condition)?),
+        Action::BackUp => Target(backups::TO, &[("volume", target)]).buttons(id, &[("run", "Back up now")]),
+        _ => return None,
+    })
+}
+
+fn place_of_remedy(
+    view: &View<'_>,
+    condition: &Condition,
+    remedy: &Remedy,
+) -> Option<(String, &'static str)> {
+    let (subject, app) = (&condition.subject, app_of(view, condition));
+    let (place, label): (&[&str], _) = match remedy.action {
+        Action::ReadLog => (&["apps", app, "log", &subject.id], "Read the log"),
+        _ if !view.is_admin() => return None,
+        Action::TakeOver => (&["boards", "takeover"], "Take over …"),
+        Action::InstallRelease => (&["boards", "update"], "Update …"),
+        Action::MoveVolumes => (&["storage"], "Move a volume …"),
+        Action::ProtectApp => (&["apps", app], "Protect …"),
+        Action::ChooseCopy if !subject.name.starts_with('/') => {
+            (&["storage", &subject.name], "Choose a copy …")
+        }
+        Action::EnlargeVolume => (&["storage", &subject.name], "Enlarge …"),
+        Action::SetUpBackups => (&["backups"], "Set up backups"),
+        Action::AddSecondPlace => (&["backups", "second"], "Add a second place"),
+        Action::RestoreCluster => (&["backups"], "Restore that cluster …"),
+        Action::SetAddress | Action::GetCertificates => (&["settings", "addresses"], "See the addresses"),
+        Action::SetRoutesPassword => (&["settings", "devices"], "Set the password"),
+        Action::TestAlerts => (&["settings", "alerts"], "See the alerts"),
+        _ => return None,
+    };
+    Some((link(place), label))
+}
+
+fn place_of_subject(view: &View<'_>, condition: &Condition) -> Option<(String, &'static str)> {
+    let subject = &condition.subject;
+    Some(match subject.kind {
+        SubjectKind::Backups => (link(&["backups"]), "See the backups"),
+        SubjectKind::Service | SubjectKind::App => (link(&["apps", app_of(view, condition)]), "See the app"),
+        SubjectKind::Volume if !subject.name.starts_with('/') => {
+            (link(&["storage", &subject.name]), "See the volume")
+        }
+        SubjectKind::Board if !subject.id.is_empty() && view.state.silence.is_none() => {
+            (link(&["boards", &subject.id]), "See the board")
+        }
+        _ => return None,
+    })
+}

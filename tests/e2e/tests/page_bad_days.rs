@@ -1,0 +1,170 @@
+//! Bad days, each mended on the web page alone, from its first place. `fire` has the day after a fire, and `gitea` a failed update.
+
+use crate::compose_apps::Project;
+use crate::data_disks::{condition, disk, erase};
+use anyhow::{Result, ensure};
+use bramble_e2e::browser::Browser;
+use bramble_e2e::page::{self, audit, counting, follow};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, notice_soon, settled};
+use lab::data_disk::{LoopDisk, image};
+use lab::{Lab, Repository};
+
+/// Each app is named as a ready app, so that the page shows its title and icon.
+const APPS: [(&str, usize); 4] = [
+    ("pi-hole", 1),
+    ("home-assistant", 1),
+    ("immich", 2),
+    ("vaultwarden", 3),
+];
+
+#[test]
+fn each_bad_day_has_its_button() -> Result<()> {
+    let lab = &Lab::prepare("family", 3)?;
+    lab.board(3).insert_card(crate::disks::MEGABYTES)?;
+    lab.boards().iter().try_for_each(crate::page::become_a_pi)?;
+    lab.start_all()?;
+    lab.ready()?;
+    let (board, ssd) = (lab.board(1), &LoopDisk::new(image(lab, "ssd", 2000, false)?)?);
+    lab.board(2).plug(ssd)?;
+    erase(board, &disk(lab, lab.board(2), "unused", &ssd.name)?).ok()?;
+    let project = &Project::new(lab, board)?;
+    deploy(project)?;
+    let browser = &mut page::open(lab, board)?;
+    lab.part("a good day", || a_good_day(project, browser))?;
+    lab.part("a full card", || a_full_card(lab, browser))?;
+    lab.part("no quorum", || no_quorum(lab, browser))?;
+    lab.part("a lost disk", || {
+        lab.board(2).unplug(ssd)?;
+        a_loss(lab, browser, "immich", "forget")
+    })?;
+    lab.part("a lost board", || {
+        notice_soon(board)?;
+        lab.board(3).power_off()?;
+        a_loss(lab, browser, "vaultwarden", "remove")
+    })?;
+    page::has_no_complaints(browser)
+}
+
+fn deploy(project: &Project<'_>) -> Result<()> {
+    for (at, (name, board)) in APPS.into_iter().enumerate() {
+        let file = format!(
+            "name: {name}\nvolumes: {{data: {{}}}}\nservices: {{web: {{image: busybox, command: [httpd, -f, -h, /data], stop_signal: SIGKILL, \
+             ports: ['808{at}:80'], volumes: ['data:/data'], deploy: {{placement: {{constraints: [node.hostname == board-{board}]}}}}}}}}"
+        );
+        project.write("compose.yaml", &file)?;
+        project.app("deploy --detach").ok()?;
+    }
+    for (name, _) in APPS {
+        settled(project.lab, project.board, &format!("{name}_web"), 1)?;
+        project.inside(&format!("{name}_web"), "echo saved >/data/note")?;
+    }
+    docker(
+        project.board,
+        "service create -d --name homepage --replicas 2 -p 8090:80 whoami",
+    )?;
+    Repository::init(project.lab, project.board)?;
+    bramble(project.board, &["backup"]).ok().map(drop)
+}
+
+fn has_its_data(lab: &Lab, app: &str) -> Result<()> {
+    let port = APPS
+        .iter()
+        .zip(8080..)
+        .find(|((name, _), _)| *name == app)
+        .map_or(0, |(_, port)| port);
+    lab.wait_for("the app's data", TIMEOUT, || {
+        contains(
+            &lab.get((lab.board(1).address(), port).into(), "/note")?.body,
+            "saved",
+        )
+        .map(Some)
+    })
+}
+
+fn a_good_day(project: &Project<'_>, browser: &mut Browser) -> Result<()> {
+    project.inside("pi-hole_web", "echo spoilt >/data/note")?;
+    counting(browser, "restore an app", 3, |browser| {
+        follow(browser, "/apps/pi-hole")?;
+        follow(browser, "/apps/pi-hole/data")?;
+        browser.sees("Take the whole app back to")?;
+        audit(browser, "app-data")?;
+        browser.click("[value=restore-app]")?;
+        page::is_done(browser)
+    })?;
+    has_its_data(project.lab, "pi-hole")?;
+    counting(browser, "prove a backup", 2, |browser| {
+        follow(browser, "/apps/immich")?;
+        browser.click("[value=rehearse]")?;
+        page::is_done(browser)
+    })?;
+    page::go(browser, "/apps")?;
+    browser.until("/Immich.*Saved.*Proved.*Stops with its board/s.test(document.querySelector('#app-immich').innerText)")?;
+    browser.until("document.querySelector('#app-homepage').innerText.includes('Survives a lost board')")?;
+    browser.until("document.querySelector('#cluster li:nth-child(2) [aria-label=Immich]') !== null")?;
+    audit(browser, "cluster")
+}
+
+fn a_full_card(lab: &Lab, browser: &mut Browser) -> Result<()> {
+    let board = lab.board(3);
+    lab.add_large_image("library/large", 100)?;
+    docker(
+        board,
+        "run --rm -e constraint:node==board-3 --entrypoint true large:1",
+    )?;
+    board.fill_card()?;
+    counting(browser, "a full card", 2, |browser| {
+        browser.click("[id^=remedy-full] summary")?;
+        audit(browser, "full-card")?;
+        browser.click("[value=prune]")?;
+        browser.sees("Unused images are deleted")
+    })?;
+    condition(lab, lab.board(1), "full", false)?;
+    board.free_card()
+}
+
+/// After a power cut, only one board starts again.
+fn no_quorum(lab: &Lab, browser: &mut Browser) -> Result<()> {
+    const SENTENCE: &str = "board-2 and board-3 do not answer. Switch one of them on";
+    counting(browser, "no quorum", 0, |browser| {
+        lab.board(2).power_off()?;
+        lab.board(3).power_off()?;
+        browser.sees(SENTENCE)?;
+        lab.board(1).power_off()?;
+        browser.sees("This board does not answer.")?;
+        lab.board(1).start()?;
+        browser.until("document.querySelector('#lost').hidden")?;
+        browser.sees(SENTENCE)?;
+        browser.sees("On board-2, offline")?;
+        audit(browser, "no-quorum")?;
+        let text = browser.text()?;
+        ensure!(
+            !["swarm", "os error"].iter().any(|word| text.contains(word)),
+            "{text}"
+        );
+        lab.board(2).start()?;
+        lab.board(3).start()?;
+        browser.sees("Add an app")
+    })?;
+    lab.ready()?;
+    APPS.iter()
+        .try_for_each(|(name, _)| settled(lab, lab.board(1), &format!("{name}_web"), 1).map(drop))
+}
+
+/// The app continues from its backup, and then the owner gives up the lost disk or board with the button `giving_up`.
+fn a_loss(lab: &Lab, browser: &mut Browser, app: &str, giving_up: &str) -> Result<()> {
+    counting(browser, &format!("continue {app}"), 1, |browser| {
+        browser.sees(&format!("All changes to {app}_data since"))?;
+        audit(browser, &format!("lost-{app}"))?;
+        let text = browser.text()?;
+        ensure!(!text.contains("bramble "), "the page prints commands: {text}");
+        browser.click("#attention [value=continue]")?;
+        page::is_done(browser)
+    })?;
+    has_its_data(lab, app)?;
+    counting(browser, giving_up, 2, |browser| {
+        let button = format!("#attention [value={giving_up}]");
+        browser.click(&format!("#attention details:has([value={giving_up}]) > summary"))?;
+        browser.click(&button)?;
+        browser.until(&format!("document.querySelector('{button}') === null"))
+    })
+}
