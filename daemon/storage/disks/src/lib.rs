@@ -26,6 +26,7 @@ mod reading;
 mod rules;
 mod smart;
 
+pub use reading::read_file_system;
 pub use rules::{conditions, has_moved, known_to_cluster};
 
 use device::Device;

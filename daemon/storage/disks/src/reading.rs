@@ -16,14 +16,17 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// Each file system as blkid names it, a driver, and the driver's options. A FUSE driver follows the kernel's, for kernels that lack it.
-const DRIVERS: [(&str, &str, &str); 6] = [
+/// Raspberry Pi's kernel has `ntfs3`, and Debian's has `ntfs`.
+const DRIVERS: [(&str, &str, &str); 7] = [
     ("exfat", "exfat", "iocharset=utf8"),
     ("exfat", "exfat-fuse", "defaults"),
     ("ntfs", "ntfs3", "iocharset=utf8"),
+    ("ntfs", "ntfs", "iocharset=utf8"),
     ("ntfs", "ntfs-3g", "locale=C.UTF-8"),
     ("vfat", "vfat", "utf8"),
     ("ext4", "ext4", "noload"),
 ];
+const FUSE_DRIVERS: [&str; 2] = ["exfat-fuse", "ntfs-3g"];
 /// Long enough for a hard disk to spin up.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -80,22 +83,22 @@ impl Disks {
 async fn open(device: &Device, partition: &ReadablePartition, point: &Path) -> Result<FileTree, String> {
     let (own, name, folder) = (device.clone(), partition.device.clone(), point.to_owned());
     let node = blocking(move || std::fs::create_dir_all(folder).map(|()| own.node(&name))).await?;
+    read_file_system(&node, &partition.file_system, point).await
+}
+
+/// The files of a device node, whose file system has this name in blkid. `point` is an empty folder, which is free again afterwards.
+///
+/// # Errors
+/// The message of each driver that was tried.
+pub async fn read_file_system(node: &str, file_system: &str, point: &Path) -> Result<FileTree, String> {
     let mut errors = Vec::new();
-    for (_, driver, options) in DRIVERS
-        .iter()
-        .filter(|(known, ..)| *known == partition.file_system)
-    {
+    for (_, driver, options) in DRIVERS.iter().filter(|(known, ..)| *known == file_system) {
         let options = format!("ro,loop,nodev,nosuid,noexec,{options}");
-        let words = [
-            "--types",
-            driver,
-            "--options",
-            &options,
-            &node,
-            &point.to_string_lossy(),
-        ]
-        .map(str::to_owned);
-        if let Err(error) = program::run("mount", &words.each_ref().map(String::as_str), "", TIMEOUT).await {
+        let folder = point.to_string_lossy();
+        let mut words = vec!["--types", driver, "--options", &options, node, &folder];
+        // Or `mount` would hand `ntfs` to ntfs-3g, with the options of the kernel's driver.
+        words.extend((!FUSE_DRIVERS.contains(driver)).then_some("--internal-only"));
+        if let Err(error) = program::run("mount", &words, "", TIMEOUT).await {
             errors.push(error.to_string());
             continue;
         }

@@ -315,11 +315,13 @@ pub const SECOND_TIER: [&Part; 32] = [
             &[
                 "daemon/network",
                 "daemon/hardware/appliance",
+                "daemon/storage/disks",
                 "daemon/storage/volumes",
             ],
         ],
         work: Work::OtherKernel(&[
             "tests/vm/run all",
+            "tests/vm/run foreign-disks",
             "tests/vm/run failover --program overwrite --from-local --only power --without-drain",
         ]),
     },
