@@ -172,6 +172,9 @@ pub struct TaskOrigin {
     pub network_of: Option<TaskId>,
     /// The time at which it began to run; noted when it ended, since its status then tells the end.
     pub ran_from: Option<Timestamp>,
+    /// True once its app has been stopped. It is kept for its log, and its end says nothing about later tasks.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_archived: bool,
     /// True if the service has credentials for its image's registry (they are never in a task).
     pub registry_auth: bool,
     /// Set of a standalone container's task.

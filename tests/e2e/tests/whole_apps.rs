@@ -99,6 +99,8 @@ fn an_app_is_stopped_moved_and_continued_as_a_whole() -> Result<()> {
 }
 
 fn stop_and_start(project: &Project<'_>) -> Result<()> {
+    project.inside("shop_db", "echo before the stop >/proc/1/fd/1")?;
+    let has_log = || contains(&docker(project.board, "service logs shop_db")?, "before the stop");
     contains(&project.app("stop shop").ok()?, "shop is stopped")?;
     ensure!(
         docker(project.lab.board(2), "ps -q")?.is_empty(),
@@ -106,9 +108,11 @@ fn stop_and_start(project: &Project<'_>) -> Result<()> {
     );
     contains(&docker(project.board, "service ls")?, "0/0")?;
     contains(&project.app("ls").ok()?, "stopped")?;
+    has_log()?;
     contains(&project.app("deploy").ok()?, "bramble app start shop")?;
     contains(&project.app("start shop").ok()?, "shop is running")?;
     contains(&project.app("start nothing").fails()?, "app nothing not found")?;
+    has_log()?;
     has_data(project, "1")
 }
 

@@ -61,7 +61,7 @@ fn of_service(service: &Service, tasks: &[Task], since: Timestamp) -> Option<Wai
             has_failed,
         })
     };
-    let mut tasks: Vec<&Task> = tasks.iter().collect();
+    let mut tasks: Vec<&Task> = tasks.iter().filter(|task| !task.origin.is_archived).collect();
     tasks.sort_by_key(|task| std::cmp::Reverse(task.meta.created_at));
     let is_failed = |task: &&Task| {
         task.meta.created_at >= since && matches!(task.status.state, TaskState::Failed | TaskState::Rejected)

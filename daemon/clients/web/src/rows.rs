@@ -68,7 +68,7 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
     let mut tasks: Vec<&Task> = state
         .tasks
         .iter()
-        .filter(|task| task.service_id == service.id && task.job_iteration == run)
+        .filter(|task| task.service_id == service.id && task.job_iteration == run && !task.origin.is_archived)
         .collect();
     tasks.sort_by_key(|task| task.status.timestamp);
     let runs = |task: &&&Task| task.status.state == TaskState::Running && task.is_wanted();

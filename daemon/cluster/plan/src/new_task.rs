@@ -131,6 +131,7 @@ pub(crate) fn create(
                 .map(|old| Box::new(handover::from(draft, service, &old))),
             network_of: None,
             ran_from: None,
+            is_archived: false,
             registry_auth: draft.has_login(service),
             standalone: service.standalone.clone(),
         },

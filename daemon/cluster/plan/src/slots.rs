@@ -39,7 +39,9 @@ impl Slot {
     /// True if its last task ended and is not to be started again.
     pub(crate) fn stays_stopped(&self) -> bool {
         self.newest().is_some_and(|task| {
-            task.desired_state == TaskState::Shutdown && !policy::should_restart(task, &self.0)
+            task.desired_state == TaskState::Shutdown
+                && !task.origin.is_archived
+                && !policy::should_restart(task, &self.0)
         })
     }
 

@@ -55,7 +55,8 @@ fn kept(service: &Service, limit: usize) -> usize {
 fn trim(draft: &mut Draft<'_>, slot: &Slot, limit: usize) {
     let surplus = slot.0.iter().filter(|task| !never_was(task)).count();
     let surplus = surplus.saturating_sub(limit);
-    let newest = slot.newest().map(|task| task.id.clone());
+    let newest = slot.newest().filter(|task| !task.origin.is_archived);
+    let newest = newest.map(|task| task.id.clone());
     let old: Vec<&Arc<Task>> = slot
         .0
         .iter()

@@ -54,7 +54,7 @@ fn an_earlier_releases_app_gets_its_object_without_a_restart_once_the_standby_is
 }
 
 #[test]
-fn a_stopped_app_has_no_tasks_and_no_conditions_and_its_job_does_not_run_again() {
+fn a_stopped_app_runs_nothing_and_has_no_conditions_and_its_job_does_not_run_again() {
     let home = &mut Home::new(1, None);
     spec::create(&mut home.simulated, "shop_all", &["stack=shop", "global"]);
     spec::create(
@@ -67,13 +67,13 @@ fn a_stopped_app_has_no_tasks_and_no_conditions_and_its_job_does_not_run_again()
     home.simulated.new_leader();
     spec::change(&mut home.simulated, "shop_web", &["force"]);
     home.pass(15);
-    let left: Vec<_> = home
-        .simulated
-        .view
-        .tasks()
-        .map(|task| (task.id.clone(), task.status.state))
-        .collect();
-    assert!(matches!(left[..], [(_, TaskState::Complete)]), "{left:?}");
+    let job = home.simulated.tasks(&"shop_once".into())[0].id.clone();
+    assert!(
+        home.simulated
+            .view
+            .tasks()
+            .all(|task| task.status.state.is_final())
+    );
     assert!(
         !home.is_told("tasks-failing") && !home.is_told("waits"),
         "{:?}",
@@ -85,8 +85,40 @@ fn a_stopped_app_has_no_tasks_and_no_conditions_and_its_job_does_not_run_again()
     home.until_running();
     let [db, _, web] = home.boards();
     assert_eq!((db, web, home.running("shop_all").len()), (3, 3, 3));
-    assert_eq!(home.simulated.tasks(&"shop_once".into())[0].id, left[0].0);
+    let runs = home.simulated.tasks(&"shop_once".into());
+    assert!(matches!(&runs[..], [only] if only.id == job), "{runs:?}");
     assert!(home.simulated.view.app(APP).is_none());
+}
+
+#[test]
+fn a_stop_keeps_the_tasks_for_their_logs_and_forgets_their_failures() {
+    let home = &mut Home::new(1, None);
+    spec::create(
+        &mut home.simulated,
+        "shop_frail",
+        &["stack=shop", "replicas=1", "attempts=1"],
+    );
+    let fail = |home: &mut Home| {
+        home.simulated.fail(&home.running("shop_frail")[0].id);
+        home.pass(30);
+        home.running("shop_frail").len()
+    };
+    home.pass(15);
+    assert_eq!([fail(home), fail(home)], [1, 0]);
+    assert!(home.is_told("tasks-failing"));
+    let before: Vec<_> = home.simulated.view.tasks().map(|task| task.id.clone()).collect();
+    home.wish(AppWish::Stop).unwrap();
+    home.pass(15);
+    assert!(!home.is_told("tasks-failing"), "{:?}", home.conditions());
+    let commits = home.simulated.commits;
+    home.pass(60);
+    assert_eq!(home.simulated.commits, commits, "a stopped app writes");
+
+    home.wish(AppWish::Start).unwrap();
+    home.until_running();
+    home.pass(15);
+    assert!(before.iter().all(|id| home.simulated.view.task(id).is_some()));
+    assert_eq!([fail(home), fail(home)], [1, 0]);
 }
 
 #[test]

@@ -89,7 +89,7 @@ fn replicas<'a>(cluster: &'a ClusterView, service: &Service) -> Vec<Replica<'a>>
     let run = service.job_status.as_ref().map(|job| job.job_iteration);
     let mut places: BTreeMap<(Option<u64>, Option<&NodeId>), Vec<Seen<'a>>> = BTreeMap::new();
     for task in cluster.view.tasks_of_service(&service.id) {
-        if task.job_iteration != run || task.desired_state == TaskState::Remove {
+        if task.job_iteration != run || task.desired_state == TaskState::Remove || task.origin.is_archived {
             continue;
         }
         let reported = cluster.reports.tasks.get(&task.id);

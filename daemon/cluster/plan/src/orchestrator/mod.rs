@@ -33,7 +33,10 @@ fn fill_slots(draft: &mut Draft<'_>) {
         if let Some(standalone) = &service.standalone {
             standalone::apply(draft, &service, standalone);
         } else if draft.is_app_stopped(&service) {
-            stop(draft, &service);
+            match service.spec.is_job() {
+                true => stop_job(draft, &service),
+                false => stop(draft, &service),
+            }
         } else if mode.replicated_job.is_some() || mode.global_job.is_some() {
             jobs::apply(draft, &service);
         } else if mode.global.is_some() {
@@ -44,23 +47,30 @@ fn fill_slots(draft: &mut Draft<'_>) {
     }
 }
 
-/// The service of a stopped app has no tasks. A job keeps those that have ended, or it would run again.
+/// The tasks of a stopped app's service end, and are kept for their logs.
 fn stop(draft: &mut Draft<'_>, service: &Service) {
-    let is_job = service.spec.is_job();
     for task in draft.due_slots(&service.id).values().flat_map(|slot| &slot.0) {
-        if !(is_job && task.status.state.is_final()) {
+        if !task.origin.is_archived && task.desired_state != TaskState::Remove {
+            draft.want(&task.id, TaskState::Shutdown);
+            draft.edit_task(&task.id, |task| task.origin.is_archived = true);
+        }
+    }
+}
+
+/// A stopped app's job keeps the tasks that have ended as they are, or it would run again.
+fn stop_job(draft: &mut Draft<'_>, service: &Service) {
+    for task in draft.due_slots(&service.id).values().flat_map(|slot| &slot.0) {
+        if !task.status.state.is_final() {
             draft.want(&task.id, TaskState::Remove);
         }
     }
     // Runs that fall into the stop are not made up for.
-    if is_job {
-        draft.edit_service(&service.id, |service| {
-            service
-                .job_status
-                .iter_mut()
-                .for_each(|status| status.schedule = None);
-        });
-    }
+    draft.edit_service(&service.id, |service| {
+        service
+            .job_status
+            .iter_mut()
+            .for_each(|status| status.schedule = None);
+    });
 }
 
 /// Tasks of a service that was removed go once they have stopped.

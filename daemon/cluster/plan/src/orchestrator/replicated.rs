@@ -9,8 +9,6 @@ use model::{NodeId, Service};
 use std::collections::BTreeMap;
 
 pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service, replicas: u64) {
-    let mut free = draft.due_slots(&service.id);
-    free.retain(|_, slot| !slot.is_taken());
     let have = draft.taken_slots(&service.id);
     if have > replicas {
         let name = service.spec.name.clone();
@@ -33,7 +31,12 @@ pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service, replicas: u64) {
         let free = places.filter(|(_, slot)| !slot.is_some_and(Slot::is_taken));
         fill(draft, service, replicas - have, replicas, free);
     }
-    for slot in free.values() {
+    // After the filling: a slot that is used again keeps its history.
+    for slot in draft
+        .due_slots(&service.id)
+        .values()
+        .filter(|slot| !slot.is_taken())
+    {
         remove_slot(draft, slot);
     }
 }

@@ -30,7 +30,7 @@ impl Draft<'_> {
         members
     }
 
-    /// True if the service is to have no tasks, as its app is stopped.
+    /// True if the service is to run no tasks, as its app is stopped.
     pub fn is_app_stopped(&self, service: &Service) -> bool {
         let app = self.cache.apps.get(service.app());
         service.standalone.is_none() && app.is_some_and(|app| app.spec.is_stopped)

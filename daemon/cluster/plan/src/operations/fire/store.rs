@@ -8,7 +8,7 @@ use crate::draft::{Draft, Planner};
 use crate::{Reports, board_constraints, local_volumes};
 use model::{
     App, ImageName, LocalVolume, Membership, Meta, Node, NodeId, NodeRole, NodeSpec, OldBoard, Operation,
-    OperationId, OperationSpec, Protocol, RestoreCluster, Snapshot, Timestamp,
+    OperationId, OperationSpec, Protocol, RestoreCluster, Snapshot, TaskState, Timestamp,
 };
 use rand::Rng;
 use state::{Transaction, View};
@@ -172,14 +172,18 @@ fn move_objects(
     changes: &mut Transaction,
 ) {
     let stays = |is_standalone: bool| is_standalone && fire.is_same_card;
-    for task in saved
-        .tasks_of_node(&fire.me)
-        .filter(|task| !stays(task.is_standalone()))
-    {
-        changes.update(model::Task {
-            node_id: Some(old_id.clone()),
-            ..(**task).clone()
-        });
+    for stored in saved.tasks().filter(|task| !stays(task.is_standalone())) {
+        let mut task = (**stored).clone();
+        if task.node_id.as_ref() == Some(&fire.me) {
+            task.node_id = Some(old_id.clone());
+        }
+        // Its log is lost, so it is of no use as history. A job's tasks say whether the job is done.
+        if !task.is_standalone() && !task.is_job() {
+            task.desired_state = TaskState::Remove;
+        }
+        if task != **stored {
+            changes.update(task);
+        }
     }
     let old = Node {
         id: old_id.clone(),

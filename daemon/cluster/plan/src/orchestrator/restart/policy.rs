@@ -41,6 +41,7 @@ fn attempts(task: &Task, policy: &RestartPolicy, slot: &[Arc<Task>]) -> u64 {
     let end = task.status.timestamp;
     let counts = |other: &&Arc<Task>| {
         is_end(other)
+            && !other.origin.is_archived
             && other.origin.spec_version == task.origin.spec_version
             && other.job_iteration == task.job_iteration
             && other.meta.created_at <= task.meta.created_at

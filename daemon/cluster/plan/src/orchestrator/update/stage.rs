@@ -38,7 +38,8 @@ impl Stage {
         let mut new: Vec<&Arc<Task>> = slot
             .0
             .iter()
-            .filter(|task| task.origin.spec_version == version && !platforms::is_misplaced(draft, task))
+            .filter(|task| task.origin.spec_version == version && !task.origin.is_archived)
+            .filter(|task| !platforms::is_misplaced(draft, task))
             .collect();
         // It had its turn when the update ran before: what happened to it since says nothing about this run.
         if new
