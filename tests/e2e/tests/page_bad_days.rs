@@ -5,7 +5,7 @@ use crate::data_disks::{condition, disk, erase};
 use anyhow::{Result, ensure};
 use bramble_e2e::browser::Browser;
 use bramble_e2e::page::{self, audit, counting, follow};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, notice_soon, settled};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, notice_soon, script, settled};
 use lab::data_disk::{LoopDisk, image};
 use lab::{Lab, Repository};
 
@@ -32,6 +32,7 @@ fn each_bad_day_has_its_button() -> Result<()> {
     let browser = &mut page::open(lab, board)?;
     lab.part("a good day", || a_good_day(project, browser))?;
     lab.part("a full card", || a_full_card(lab, browser))?;
+    lab.part("a full disk", || a_full_disk(lab, browser))?;
     lab.part("no quorum", || no_quorum(lab, browser))?;
     lab.part("a lost disk", || {
         lab.board(2).unplug(ssd)?;
@@ -120,6 +121,26 @@ fn a_full_card(lab: &Lab, browser: &mut Browser) -> Result<()> {
     })?;
     condition(lab, lab.board(1), "full", false)?;
     board.free_card()
+}
+
+/// The volume `films` fills the disk of board-2, and moves to another board.
+fn a_full_disk(lab: &Lab, browser: &mut Browser) -> Result<()> {
+    const FILL: &str = "docker run --rm -e constraint:node==board-2 -v films:/data busybox sh -c \
+        'n=0; while fallocate -l 50M /data/$n; do n=$((n+1)); done; cat /dev/zero >/data/rest; test $n -gt 0'";
+    script(lab.board(1), FILL)?;
+    counting(browser, "a full disk", 4, |browser| {
+        browser.sees("is nearly full")?;
+        browser.click("#attention a[href='#/storage']")?;
+        follow(browser, "/storage/films")?;
+        browser.click("#move summary")?;
+        browser.value("[...document.querySelectorAll('#move option')].find((one) => one.text === 'board-1').selected = true")?;
+        browser.click("[value=move]")?;
+        page::is_done(browser)
+    })?;
+    // A board looks at the old files of moved volumes once a minute.
+    let is_free = || condition(lab, lab.board(1), "disk-full", false).map(Some);
+    lab.wait_for("the disk's space to be free", TIMEOUT * 2, is_free)?;
+    docker(lab.board(1), "volume rm films").map(drop)
 }
 
 /// After a power cut, only one board starts again.

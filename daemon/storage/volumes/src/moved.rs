@@ -149,7 +149,13 @@ impl Leaving {
         self.volumes.shared.changed.notify_one();
         if let Err(error) = aside {
             self.put_back()?;
-            return Err(VolumeError::Failed(format!("setting volumes aside: {error}")));
+            let advice = match error.kind() {
+                ErrorKind::StorageFull => ": delete a few files, and try again",
+                _ => "",
+            };
+            return Err(VolumeError::Failed(format!(
+                "setting volumes aside: {error}{advice}"
+            )));
         }
         Ok(())
     }

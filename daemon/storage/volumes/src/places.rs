@@ -30,7 +30,10 @@ pub fn prepare_disk(folder: &Path) -> Result<()> {
     }
     let volumes = folder.join(FOLDER);
     remove_unfinished(&volumes);
-    std::fs::create_dir_all(volumes)
+    std::fs::create_dir_all(volumes)?;
+    // Made in advance, as a volume must be able to leave a disk without a free block. A disk that is full already must still be opened.
+    let _ = std::fs::create_dir(folder.join(moved::FOLDER));
+    Ok(())
 }
 
 /// The first link at `path`, or at most `depth` levels below. Links within a volume's files are only followed inside containers.
