@@ -64,6 +64,8 @@ pub enum Reason {
     AlreadyExists,
     /// The request is valid, but the cluster's state does not allow it.
     FailedPrecondition,
+    /// A service or a container uses the volume.
+    VolumeInUse,
     /// The update is based on a stale version of the object.
     OutOfSequence,
     /// The service's name is invalid.

@@ -25,6 +25,12 @@ pub(crate) fn link(segments: &[&str]) -> String {
     format!("#/{}", segments.join("/"))
 }
 
+/// The link to a path of a volume. `options`: the cursor or the search of a listing.
+pub(crate) fn file_link(volume: &str, path: &str, options: &[&str]) -> String {
+    let path = format!("/{}", path.trim_matches('/'));
+    link(&[&["files", volume, &path], options].concat())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

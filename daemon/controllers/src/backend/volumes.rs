@@ -4,6 +4,7 @@ use super::leader::NOT_A_MANAGER;
 use crate::Backend;
 use async_trait::async_trait;
 use containers::volumes::NewVolume;
+use model::errdefs::Reason;
 use model::{REPLICATED, Volume};
 use server::Error;
 use server::backend::volumes::VolumeFilter;
@@ -15,7 +16,8 @@ fn refused(error: VolumeError) -> Error {
     match error {
         VolumeError::Invalid(_) => Error::Invalid(text),
         VolumeError::NotFound(_) => Error::NotFound(text),
-        VolumeError::InUse { .. } | VolumeError::MayBeInUse { .. } => Error::Conflict(text),
+        VolumeError::InUse { .. } => Error::Conflict(text).because(Reason::VolumeInUse),
+        VolumeError::MayBeInUse { .. } => Error::Conflict(text),
         VolumeError::Failed(_) => Error::Internal(text),
     }
 }

@@ -3,23 +3,12 @@
 use super::{Context, operation};
 use crate::form::{Fields, Reply};
 use crate::html;
-use crate::place::link;
+use crate::place::file_link;
 use crate::refusal::{Refusal, at, of_workflow};
 use client::Upload;
 use model::errdefs::{Error, Reason};
 use model::{AccessRole, FileChange, FileUpload, Import, OperationSpec, Replace, Timestamp, api, file_path};
 use workflows::files::Place;
-
-/// The link to a path of a volume. `options`: the cursor or the search of a listing.
-pub(crate) fn link_to(volume: &str, path: &str, options: &[&str]) -> String {
-    link(
-        &[
-            &["files", volume, &format!("/{}", path.trim_matches('/'))],
-            options,
-        ]
-        .concat(),
-    )
-}
 
 pub(crate) fn parent(path: &str) -> &str {
     path.trim_end_matches('/')
@@ -31,7 +20,7 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     context.require(AccessRole::Admin)?;
     let (volume, path) = (form.required("volume")?, form.raw("path"));
     let place = Place::find(&context.engine, volume).await?;
-    let go = |message: &str, path: &str| Reply::Go(message.to_owned(), link_to(volume, path, &[]));
+    let go = |message: &str, path: &str| Reply::Go(message.to_owned(), file_link(volume, path, &[]));
     let change = async |change| {
         context
             .engine
@@ -41,7 +30,7 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     Ok(match form.act() {
         "search" => Reply::Go(
             String::new(),
-            link_to(volume, path, &[&format!("search={}", form.text("search"))]),
+            file_link(volume, path, &[&format!("search={}", form.text("search"))]),
         ),
         "download" => context.download(path, api::read_file(&place.node, &place.volume, path)),
         "make-folder" => {

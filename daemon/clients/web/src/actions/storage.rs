@@ -7,7 +7,7 @@ use crate::place::{escape, link};
 use crate::refusal::{Refusal, mistake};
 use axum::http::Method;
 use model::api;
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use model::{AccessRole, DiskAction, Move, MoveReplicated, NodeId, OperationSpec, Replicate};
 use serde_json::Value;
 
@@ -99,10 +99,13 @@ async fn on_volume(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
         ),
         _ => return Err(form.unknown().into()),
     };
-    context.engine.call(call).await.map_err(|error| match (form.act(), error.status()) {
-    ("remove", 409) => Error::Conflict(format!("A container still has {volume}, though it may have ended. Restart or remove the apps that used this volume, and try again.")),
-    _ => error,
-})?;
+    let in_owners_words = |error: Error| match error.is(Reason::VolumeInUse) {
+        true => Error::Conflict(format!(
+            "A container still has {volume}, though it may have ended. Restart or remove the apps that used this volume, and try again."
+        )),
+        false => error,
+    };
+    context.engine.call(call).await.map_err(in_owners_words)?;
     Ok(Reply::Go(
         format!("The volume {volume} {done}."),
         link(&["storage"]),

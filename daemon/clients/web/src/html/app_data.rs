@@ -3,9 +3,8 @@
 use super::backups::{self, TO};
 use super::forms::{Target, select};
 use super::parts::section;
-use crate::actions::files::link_to;
 use crate::app::App;
-use crate::place::link;
+use crate::place::{file_link, link};
 use crate::view::View;
 use maud::{Markup, html};
 use model::{Snapshot, SnapshotTag};
@@ -19,7 +18,7 @@ pub(super) fn tab(view: &View<'_>, app: &App<'_>) -> Markup {
             ul.rows {
                 @for (volume, target) in &volumes {
                     li.row {
-                        div { a.name href=(link_to(volume, "", &[])) { (volume) } p.quiet { "At " (target) " in the app" } }
+                        div { a.name href=(file_link(volume, "", &[])) { (volume) } p.quiet { "At " (target) " in the app" } }
                     }
                 }
             }

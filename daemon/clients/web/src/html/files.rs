@@ -3,10 +3,9 @@
 use super::forms::{Target, input};
 use super::parts::{fold, head};
 use super::{backups, volume};
-use crate::actions::files::link_to;
 use crate::boards::size;
 use crate::lookups::{MAX_TEXT, Query};
-use crate::place::{escape, link};
+use crate::place::{escape, file_link, link};
 use crate::view::View;
 use maud::{Markup, html};
 use model::{FileEntry, FileKind, FileListing, api, file_path};
@@ -59,7 +58,7 @@ pub(super) fn place(view: &View<'_>, volume: &str, rest: &[&str]) -> Option<Mark
     let title = path.rsplit('/').find(|name| !name.is_empty()).unwrap_or("Files");
     Some(html! {
         (head(title, Some((&link(&["storage", volume]), volume)), html! {}))
-        (trail(volume, path, &|path| link_to(volume, path, &[])))
+        (trail(volume, path, &|path| file_link(volume, path, &[])))
         (content.unwrap_or_else(|note| note))
     })
 }
@@ -120,7 +119,7 @@ impl Spot<'_> {
         let (hidden, Place { node, volume }) = (self.hidden(), &self.place);
         let target = Target(TO, &hidden);
         let next = |after: &str| {
-            link_to(
+            file_link(
                 self.volume,
                 self.path,
                 &[
@@ -143,7 +142,7 @@ impl Spot<'_> {
                 p.none { @if search.is_some() { "No name matches." } @else { "This folder is empty. Drop files or folders here." } }
             } @else {
                 ul.rows.entries #entries {
-                    @for entry in &listing.entries { (row(self.view, entry, Some(link_to(self.volume, &file_path(self.path, &entry.name), &[])))) }
+                    @for entry in &listing.entries { (row(self.view, entry, Some(file_link(self.volume, &file_path(self.path, &entry.name), &[])))) }
                 }
             }
             @if let Some(after) = &listing.next { a.button #next href=(next(after)) { "Next page (" (listing.more) " more)" } }

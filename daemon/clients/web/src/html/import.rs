@@ -4,10 +4,9 @@ use super::files::{TO, row, trail};
 use super::forms::{Target, input};
 use super::parts::{head, joined};
 use super::{storage, volume};
-use crate::actions::files::link_to;
 use crate::boards::size;
 use crate::lookups::Query;
-use crate::place::link;
+use crate::place::{file_link, link};
 use crate::view::View;
 use maud::{Markup, html};
 use model::{DiskState, FileKind, FileListing, ReadablePartition, api, file_path};
@@ -36,7 +35,7 @@ pub(super) fn place(view: &View<'_>, volume: &str, rest: &[&str]) -> Option<Mark
         })
     });
     Some(
-        html! { (head("Copy from a disk", Some((&link_to(volume, to, &[]), "Files")), html! {})) (content.unwrap_or_else(|note| note)) },
+        html! { (head("Copy from a disk", Some((&file_link(volume, to, &[]), "Files")), html! {})) (content.unwrap_or_else(|note| note)) },
     )
 }
 

@@ -3,11 +3,10 @@
 use super::forms::{Target, check_box, input, select};
 use super::parts::{self, fact, fold, head, joined};
 use super::{backups, conditions, storage};
-use crate::actions::files::link_to;
 use crate::app::App;
 use crate::boards::{Level, size};
 use crate::lookups::Query;
-use crate::place::link;
+use crate::place::{file_link, link};
 use crate::view::{View, unavailable};
 use maud::{Markup, html};
 use model::{CARD, ConditionKind, DiskState, Node, NodeState, REPLICATED, Subject, Volume, VolumeStatus};
@@ -143,7 +142,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Mar
         .or(all.iter().find(|one| plain(&one.volume) == name))?;
     let ((level, state), users, subject) =
         (one.state(), one.users(apps), Subject::volume(plain(&one.volume)));
-    let files = html! { @if view.is_admin() { a.button.first href=(link_to(name, "", &[])) { "Files" } } };
+    let files = html! { @if view.is_admin() { a.button.first href=(file_link(name, "", &[])) { "Files" } } };
     Some(html! {
         (head(name, above, html! { (parts::state(level, state)) (files) }))
         (conditions::section(view, "attention", false, &|condition| condition.subject == subject))

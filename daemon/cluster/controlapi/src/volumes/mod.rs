@@ -14,7 +14,7 @@ pub use moves::{move_obstacle, move_to};
 pub use room::missing_copy;
 
 use crate::releases;
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use model::{
     Hidden, MAX_VOLUMES, Meta, NodeId, ReplicatedVolume, ReplicatedVolumeSpec, Service, Task, Timestamp,
     VolumeId, container_id,
@@ -173,10 +173,8 @@ pub fn remove(view: &View, reports: &Reports, id: &VolumeId) -> Result<Transacti
         .collect();
     users.extend(left_users(view, reports, name).map(|task| container_id(&task.id)));
     if !users.is_empty() {
-        return Err(Error::Conflict(format!(
-            "remove {name}: volume is in use - [{}]",
-            users.join(", ")
-        )));
+        let text = format!("remove {name}: volume is in use - [{}]", users.join(", "));
+        return Err(Error::Conflict(text).because(Reason::VolumeInUse));
     }
     let mut transaction = Transaction::new();
     transaction.remove((**volume).clone());
