@@ -37,7 +37,9 @@ fn postgresql_updates_itself_and_comes_back_from_a_bad_release() -> Result<()> {
     })?;
     lab.part("a bad release", || bad_release_is_rolled_back(site))?;
     lab.part("the owner is told", || owner_is_told(site))?;
-    lab.part("the data of before", || offered_restore_works_after_a_prune(site))?;
+    lab.part("the data of before", || {
+        offered_restore_works_after_a_nightly_backup(site)
+    })?;
     lab.part("registries that refuse or hang", || {
         std::fs::write(&site.passwords, PASSWORDS.replace("ali:", "other:"))?;
         contains(&bramble(site.board, &["app", "check", "db"]).fails()?, "db")?;
@@ -258,7 +260,7 @@ fn bad_release_is_rolled_back(site: &Site<'_>) -> Result<()> {
     Ok(())
 }
 
-fn offered_restore_works_after_a_prune(site: &Site<'_>) -> Result<()> {
+fn offered_restore_works_after_a_nightly_backup(site: &Site<'_>) -> Result<()> {
     let board = site.board;
     // Half a day away: the test starts the nightly backup itself.
     let hour = (std::time::UNIX_EPOCH.elapsed()?.as_secs() / 3600 + 12) % 24;
@@ -274,9 +276,9 @@ fn offered_restore_works_after_a_prune(site: &Site<'_>) -> Result<()> {
     let path = format!("/bramble/operations/{id}");
     board.api("PUT", &path, Some(&nightly.to_string()))?.ok()?;
     bramble(board, &["operation", "follow", &id]).ok()?;
-    // Of three snapshots, only that from before the good release is pruned.
+    // Snapshots of the last 48 hours stay, whatever the retention.
     let left = std::fs::read_dir(site.lab.name().dir().join("usb/snapshots"))?.count();
-    ensure!(left == 2, "{left} snapshots are left");
+    ensure!(left == 3, "{left} snapshots are left");
 
     contains(
         &bramble(board, &["app", "restore", "db"]).fails()?,
