@@ -5,8 +5,11 @@ use bramble_e2e::{TIMEOUT, docker, leader, settled, tasks, until, words_with};
 use lab::{Lab, Stopwatch, Style, Tally};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 const PORT: u16 = 8080;
+/// The downtime of a daemon that restarts slowly. It is longer than a leader waits for a daemon that is connected.
+const SLOW_RESTART: Duration = Duration::from_secs(9);
 /// A process runs a moment before it listens: only with a check is a task not called too early.
 const ASK: &str =
     "--health-cmd wget${IFS}-qO-${IFS}127.0.0.1 --health-start-period 30s --health-start-interval 200ms";
@@ -166,6 +169,11 @@ fn nothing_is_dropped_while_things_change(lab: &Lab) -> Result<()> {
         })?;
         lab.board(first).kill()?;
         leader(lab, other)?;
+        // Meanwhile its kernel goes on forwarding connections to the tasks that it knew.
+        let downtime = Stopwatch::now();
+        while downtime.elapsed() < SLOW_RESTART {
+            lab::pause();
+        }
         lab.board(first).start()?;
         until(
             lab,

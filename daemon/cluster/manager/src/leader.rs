@@ -5,6 +5,7 @@
 use crate::ManagerContext;
 use crate::planner::Planner;
 use crate::propose::{NextPlan, Outcome, Proposer};
+use model::NodeState;
 use std::sync::Arc;
 use std::time::Duration;
 use store::RaftStatus;
@@ -67,9 +68,10 @@ pub(crate) async fn lead_whenever_elected(manager: Arc<ManagerContext>) {
                 .reported
                 .inherit_contacts(&view, &previous, manager.store.leader_heard_at());
         }
+        let awaited = view.nodes().filter(|node| node.status.state != NodeState::Down);
         manager
             .network_states
-            .expect(view.nodes().map(|node| node.id.clone()), Instant::now());
+            .expect(awaited.map(|node| node.id.clone()), Instant::now());
         manager.new_epoch();
         tokio::select! {
             () = terms.end() => {}

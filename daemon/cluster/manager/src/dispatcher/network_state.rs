@@ -3,7 +3,8 @@
 //! A node has one network map on its way at a time: what changes meanwhile is sent once it has acknowledged that, or has not for
 //! [`TIMEOUT`]. So a slow node gets fewer and larger steps, and a manager knows at any time which tasks a node may
 //! still send new connections to. The end of a task is sent to its node only once no node does any more. Of a node that has lost
-//! its session, or has not found a new leader yet, that is not known: for [`TIMEOUT`] it may send wherever it did.
+//! its session, or has not found a new leader yet, that is not known: its kernel goes on sending wherever it did. A node that is away
+//! or behind for longer than [`patience`] delays no more tasks.
 
 use super::network_map::NodeMap;
 use model::{NodeId, Task};
@@ -14,8 +15,20 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// The longest wait for a node.
+/// The longest wait for an acknowledgement before the next map is sent.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
+/// Long enough for a daemon to restart on a slow card. A replacement starts anyway after [`plan::STOP_TIMEOUT`], so this leaves the task
+/// its time to stop.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The longest that the end of a task waits for other nodes.
+pub(super) fn patience(task: &Task) -> Duration {
+    match task.origin.standalone {
+        // No other task takes its connections, and `docker stop` is waiting.
+        Some(_) => TIMEOUT,
+        None => RESTART_TIMEOUT,
+    }
+}
 
 /// The network states of all nodes that have a session.
 #[derive(Default)]
@@ -44,6 +57,8 @@ struct NetworkState {
     applied: Option<Arc<NodeMap>>,
     /// Takes the number of that map.
     acknowledged: watch::Sender<u64>,
+    /// Since when the node owes an acknowledgement, or was away before this session.
+    behind_since: Option<Instant>,
 }
 
 impl NetworkStates {
@@ -60,7 +75,7 @@ impl NetworkStates {
     }
 
     /// Begins a session: its node has applied nothing of it yet. Returns the session's number, and the numbers of the maps that it acknowledges.
-    pub(super) fn open(&self, node: &NodeId) -> (u64, watch::Receiver<u64>) {
+    pub(super) fn open(&self, node: &NodeId, now: Instant) -> (u64, watch::Receiver<u64>) {
         let (acknowledged, acknowledgements) = watch::channel(0);
         let mut inner = self.inner.lock();
         inner.number += 1;
@@ -70,9 +85,9 @@ impl NetworkStates {
             sent: None,
             applied: None,
             acknowledged,
+            behind_since: Some(inner.away.remove(node).unwrap_or(now)),
         };
         inner.states.insert(node.clone(), state);
-        inner.away.remove(node);
         (session, acknowledgements)
     }
 
@@ -92,12 +107,13 @@ impl NetworkStates {
     }
 
     /// Notes that a map is about to be sent, and returns its number.
-    pub(super) fn send(&self, node: &NodeId, session: u64, map: Arc<NodeMap>) -> u64 {
+    pub(super) fn send(&self, node: &NodeId, session: u64, map: Arc<NodeMap>, now: Instant) -> u64 {
         let mut inner = self.inner.lock();
         let Inner { number, states, .. } = &mut *inner;
         *number += 1;
         if let Some(state) = states.get_mut(node).filter(|state| state.session == session) {
             state.sent = Some((map, *number));
+            state.behind_since.get_or_insert(now);
         }
         *number
     }
@@ -126,21 +142,16 @@ impl NetworkStates {
         inner.away.values().all(|since| *since + TIMEOUT <= now) && inner.states.values().all(has_it)
     }
 
-    /// True if a node may still send new connections to the task. Those that are gone for good are not waited for.
+    /// True if a node may still send new connections to the task. Nodes that are gone are not waited for.
     pub(super) fn reaches(&self, task: &Task, is_gone: &dyn Fn(&NodeId) -> bool, now: Instant) -> bool {
+        let is_awaited = |id: &NodeId, since: Instant| since + patience(task) > now && !is_gone(id);
         let mut inner = self.inner.lock();
-        if inner
-            .away
-            .iter()
-            .any(|(id, since)| *since + TIMEOUT > now && !is_gone(id))
-        {
+        if inner.away.iter().any(|(id, since)| is_awaited(id, *since)) {
             return true;
         }
-        inner.away.retain(|_, since| *since + TIMEOUT > now);
-        inner
-            .states
-            .iter()
-            .any(|(id, state)| state.reaches(task) && !is_gone(id))
+        inner.away.retain(|_, since| *since + RESTART_TIMEOUT > now);
+        let mut reaching = inner.states.iter().filter(|(_, state)| state.reaches(task));
+        reaching.any(|(id, state)| is_awaited(id, state.behind_since.unwrap_or(now)))
     }
 }
 
@@ -148,6 +159,7 @@ impl NetworkState {
     fn acknowledge(&mut self, number: u64) {
         if let Some((sent, _)) = self.sent.as_ref().filter(|(_, sent)| *sent == number) {
             self.applied = Some(sent.clone());
+            self.behind_since = None;
             self.acknowledged.send_replace(number);
         }
     }

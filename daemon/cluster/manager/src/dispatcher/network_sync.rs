@@ -37,7 +37,9 @@ pub(super) async fn run(
         drop(moment);
         let difference = sent.as_ref().and_then(|(before, _)| map.since(before));
         if sent.is_none() || difference.is_some() {
-            let number = inner.network_states.send(feed.node(), session, map.clone());
+            let number = inner
+                .network_states
+                .send(feed.node(), session, map.clone(), Instant::now());
             let mut update = NetworkUpdate {
                 number,
                 ..NetworkUpdate::default()

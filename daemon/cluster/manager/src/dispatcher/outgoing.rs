@@ -55,7 +55,7 @@ pub(super) async fn run(
         }
         let mut look_again = None;
         if state.is_confirmed {
-            let is_gone = |node: &NodeId| moment.topology.is_unreachable(node);
+            let is_gone = |node: &NodeId| moment.topology.is_gone(node);
             let connections = Connections {
                 reaches: &|task: &Task| inner.network_states.reaches(task, &is_gone, looked),
                 now: looked,

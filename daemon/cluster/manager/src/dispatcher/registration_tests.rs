@@ -74,7 +74,10 @@ async fn a_leader_that_is_cut_off_gives_no_orders() {
         }
     };
     let confirmed = confirmation(&manager.inner);
-    let map_session = manager.inner.network_states.open(&node);
+    let map_session = manager
+        .inner
+        .network_states
+        .open(&node, tokio::time::Instant::now());
     let feed = manager.inner.feed.subscribe(&node);
     tokio::select! {
         ended = outgoing::run(&manager.inner, &feed, (known, None), &out, confirmed.clone()) => panic!("{ended}"),

@@ -128,7 +128,7 @@ async fn serve(
     inner
         .reported
         .note_heartbeat(&node, heartbeat.0, heartbeat.1.as_ref());
-    let (map_session, acknowledged) = inner.network_states.open(&node);
+    let (map_session, acknowledged) = inner.network_states.open(&node, Instant::now());
     let feed = inner.feed.subscribe(&node);
     let confirmed = confirmation(&inner);
     let (sender, descriptions) = watch::channel(NodeDescription::default());

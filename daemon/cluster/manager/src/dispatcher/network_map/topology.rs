@@ -7,7 +7,7 @@ use crate::dispatcher::feed::Concerned;
 use imbl::{OrdMap, OrdSet};
 use model::network_map::{BoardPort, BoundPort, MeshPort, NetworkService};
 use model::route::{Route, Routing};
-use model::{Network, NetworkId, Node, NodeId, Service, ServiceId, Task, TaskId};
+use model::{Network, NetworkId, Node, NodeId, NodeState, Service, ServiceId, Task, TaskId};
 use plan::Reports;
 use state::{Kind as _, View, changed};
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,9 +60,11 @@ impl Topology {
         &self.inputs.view
     }
 
-    /// True if the node's board does not answer.
-    pub fn is_unreachable(&self, node: &NodeId) -> bool {
-        self.inputs.is_unreachable(node)
+    /// True if the node was removed or is down, or its board does not answer.
+    pub fn is_gone(&self, node: &NodeId) -> bool {
+        let report = self.inputs.nodes.get(node);
+        self.view().node(node).is_none()
+            || report.is_some_and(|report| report.unreachable || report.state == NodeState::Down)
     }
 
     fn members(&self, network: &NetworkId) -> Members {

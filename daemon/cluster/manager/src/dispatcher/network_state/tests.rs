@@ -21,12 +21,13 @@ fn map(accepts_connections: bool) -> Arc<NodeMap> {
 #[test]
 fn only_the_newest_map_of_the_newest_session_is_acknowledged() {
     let (states, node) = (NetworkStates::default(), NodeId::from("n"));
-    let (former, _) = states.open(&node);
-    let (session, acknowledged) = states.open(&node);
-    let first = states.send(&node, session, map(true));
-    let second = states.send(&node, session, map(false));
-    let stale = states.send(&node, former, map(true));
-    states.close(&node, former, Instant::now());
+    let now = Instant::now();
+    let (former, _) = states.open(&node, now);
+    let (session, acknowledged) = states.open(&node, now);
+    let first = states.send(&node, session, map(true), now);
+    let second = states.send(&node, session, map(false), now);
+    let stale = states.send(&node, former, map(true), now);
+    states.close(&node, former, now);
     for number in [first, stale, stale + 1] {
         states.acknowledge(&node, number);
         assert_eq!(*acknowledged.borrow(), 0);
@@ -40,9 +41,9 @@ fn a_task_is_reached_until_all_that_know_it_acknowledged_otherwise() {
     let (states, now, task) = (NetworkStates::default(), Instant::now(), task_and_map(false).0);
     let nodes = [NodeId::from("a"), NodeId::from("b")];
     let reaches = |now| states.reaches(&task, &|_| false, now);
-    let sessions = nodes.clone().map(|node| states.open(&node).0);
+    let sessions = nodes.clone().map(|node| states.open(&node, now).0);
     let send =
-        |at: usize, accepts_connections| states.send(&nodes[at], sessions[at], map(accepts_connections));
+        |at: usize, accepts_connections| states.send(&nodes[at], sessions[at], map(accepts_connections), now);
     assert!(reaches(now), "the map of an earlier session is not known");
     let (a, b) = (send(0, false), send(1, false));
     states.acknowledge(&nodes[0], a);
@@ -54,7 +55,7 @@ fn a_task_is_reached_until_all_that_know_it_acknowledged_otherwise() {
     states.acknowledge(&nodes[1], b);
     let (a, b) = (
         send(0, false),
-        states.send(&nodes[1], sessions[1], Arc::default()),
+        states.send(&nodes[1], sessions[1], Arc::default(), now),
     );
     assert!(reaches(now));
     states.acknowledge(&nodes[0], a);
@@ -67,7 +68,8 @@ fn a_task_is_reached_until_all_that_know_it_acknowledged_otherwise() {
     assert!(reaches(now) && !states.reaches(&task, &is_gone, now));
     states.close(&nodes[1], sessions[1], now);
     assert!(reaches(now) && !states.reaches(&task, &is_gone, now));
-    assert!(!reaches(now + TIMEOUT));
+    assert!(reaches(now + TIMEOUT), "its daemon may be restarting");
+    assert!(!reaches(now + RESTART_TIMEOUT));
 }
 
 #[test]
@@ -77,8 +79,35 @@ fn a_new_leader_waits_for_those_that_have_not_found_it() {
     states.expect(nodes.iter().cloned(), now);
     for node in &nodes {
         assert!(states.reaches(&task, &|_| false, now));
-        let (session, _) = states.open(node);
-        states.acknowledge(node, states.send(node, session, map(false)));
+        let (session, _) = states.open(node, now);
+        states.acknowledge(node, states.send(node, session, map(false), now));
     }
     assert!(!states.reaches(&task, &|_| false, now));
+}
+
+#[test]
+fn a_node_that_stays_behind_delays_tasks_only_at_first() {
+    let (states, now, task) = (NetworkStates::default(), Instant::now(), task_and_map(false).0);
+    let node = NodeId::from("n");
+    let reaches = |now| states.reaches(&task, &|_| false, now);
+    let (session, _) = states.open(&node, now);
+    states.acknowledge(&node, states.send(&node, session, map(true), now));
+    let begun = now + RESTART_TIMEOUT;
+    assert!(reaches(begun), "the node owes nothing yet");
+    states.send(&node, session, map(false), begun);
+    states.send(&node, session, map(false), begun + TIMEOUT);
+    assert!(reaches(begun + TIMEOUT));
+    let late = begun + RESTART_TIMEOUT;
+    assert!(!reaches(late));
+    states.acknowledge(&node, states.send(&node, session, map(true), late));
+    assert!(reaches(late), "the node has caught up");
+}
+
+#[test]
+fn a_standalone_container_does_not_wait_for_a_daemon_to_restart() {
+    let (states, now, mut task) = (NetworkStates::default(), Instant::now(), task_and_map(false).0);
+    task.origin.standalone = Some(Default::default());
+    states.expect([NodeId::from("n")].into_iter(), now);
+    assert!(states.reaches(&task, &|_| false, now));
+    assert!(!states.reaches(&task, &|_| false, now + TIMEOUT));
 }
