@@ -42,7 +42,7 @@ pub struct App {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppSpec {
-    /// True if its services are to have no tasks.
+    /// True if its services are to run no tasks.
     pub is_stopped: bool,
     /// True if it is to survive the loss of a board.
     pub is_protected: bool,
