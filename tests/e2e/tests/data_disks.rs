@@ -416,9 +416,11 @@ fn replicated(lab: &Lab, name: &str, ssd: &Path) -> Result<()> {
         &command(asked, &format!("disk eject {name}")).fails()?,
         "wiki is open",
     )?;
+    command(asked, "files upload /etc/hosts wiki:/").ok()?;
     let rows = synced(asked)?;
     monitor(with_disk, &["device_del ssd"])?;
     writes_on(lab, asked, with_card, rows)?;
+    contains(&command(asked, "files ls wiki").ok()?, "hosts")?;
     until(lab, asked, "volume inspect wiki", |said| {
         said.contains("which is missing")
     })?;
