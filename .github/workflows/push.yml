@@ -19,4 +19,4 @@ jobs:
       contents: read
     with:
       command: cargo lab test
-      minutes: 60
+      minutes: 90
