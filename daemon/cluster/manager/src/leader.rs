@@ -71,7 +71,7 @@ pub(crate) async fn lead_whenever_elected(manager: Arc<ManagerContext>) {
         let awaited = view.nodes().filter(|node| node.status.state != NodeState::Down);
         manager
             .network_states
-            .expect(awaited.map(|node| node.id.clone()), Instant::now());
+            .mark_away(awaited.map(|node| node.id.clone()), Instant::now());
         manager.new_epoch();
         tokio::select! {
             () = terms.end() => {}

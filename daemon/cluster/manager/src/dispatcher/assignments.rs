@@ -1,9 +1,9 @@
 //! Assignments of a node, as differences from those that it was sent: a pure function of the view.
 //!
-//! The end of a task is sent to its node only once no board opens new connections to it any more, or its [`patience`] is over.
+//! The end of a task is sent to its node only once no board opens new connections to it any more, or its [`drain_timeout`] is over.
 
 use super::file_contents;
-use super::network_state::patience;
+use super::network_state::drain_timeout;
 use model::{FileKey, NodeId, Task, TaskId, TaskState};
 use state::View;
 use std::collections::{BTreeMap, BTreeSet};
@@ -150,7 +150,7 @@ impl SentAssignments {
             return None;
         }
         let since = self.held.get(&task.id).copied().unwrap_or(connections.now);
-        let until = since + patience(task);
+        let until = since + drain_timeout(task);
         (until > connections.now).then_some((*known, since, until))
     }
 }

@@ -4,7 +4,7 @@
 //! [`TIMEOUT`]. So a slow node gets fewer and larger steps, and a manager knows at any time which tasks a node may
 //! still send new connections to. The end of a task is sent to its node only once no node does any more. Of a node that has lost
 //! its session, or has not found a new leader yet, that is not known: its kernel goes on sending wherever it did. A node that is away
-//! or behind for longer than [`patience`] delays no more tasks.
+//! or behind for longer than [`drain_timeout`] delays no more tasks.
 
 use super::network_map::NodeMap;
 use model::{NodeId, Task};
@@ -15,14 +15,14 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// The longest wait for an acknowledgement before the next map is sent.
+/// The longest wait for a node before its next map is sent, an HTTP-01 challenge is checked, or a standalone container stops.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 /// Long enough for a daemon to restart on a slow card. A replacement starts anyway after [`plan::STOP_TIMEOUT`], so this leaves the task
 /// its time to stop.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The longest that the end of a task waits for other nodes.
-pub(super) fn patience(task: &Task) -> Duration {
+pub(super) fn drain_timeout(task: &Task) -> Duration {
     match task.origin.standalone {
         // No other task takes its connections, and `docker stop` is waiting.
         Some(_) => TIMEOUT,
@@ -68,7 +68,7 @@ impl NetworkStates {
     }
 
     /// This manager has just become the leader of these nodes: none of them has found it yet.
-    pub(crate) fn expect(&self, nodes: impl Iterator<Item = NodeId>, now: Instant) {
+    pub(crate) fn mark_away(&self, nodes: impl Iterator<Item = NodeId>, now: Instant) {
         let mut inner = self.inner.lock();
         let new = nodes.filter(|id| !inner.states.contains_key(id));
         inner.away = new.map(|id| (id, now)).collect();
@@ -144,7 +144,7 @@ impl NetworkStates {
 
     /// True if a node may still send new connections to the task. Nodes that are gone are not waited for.
     pub(super) fn reaches(&self, task: &Task, is_gone: &dyn Fn(&NodeId) -> bool, now: Instant) -> bool {
-        let is_awaited = |id: &NodeId, since: Instant| since + patience(task) > now && !is_gone(id);
+        let is_awaited = |id: &NodeId, since: Instant| since + drain_timeout(task) > now && !is_gone(id);
         let mut inner = self.inner.lock();
         if inner.away.iter().any(|(id, since)| is_awaited(id, *since)) {
             return true;

@@ -42,13 +42,13 @@ async fn the_end_of_a_task_is_sent_once_it_gets_no_new_connections() {
     );
     let mut ends = (**view.task(&"a".into()).unwrap()).clone();
     ends.desired_state = TaskState::Remove;
-    let patience = patience(&ends);
+    let timeout = drain_timeout(&ends);
     let view = view.apply(2, Transaction::new().update(ends)).unwrap();
     let held = look(&view, true, now);
     assert!(held.is_empty());
-    assert_eq!(held.look_again, Some(now + patience));
-    let later = now + patience / 2;
-    assert_eq!(look(&view, true, later).look_again, Some(now + patience));
+    assert_eq!(held.look_again, Some(now + timeout));
+    let later = now + timeout / 2;
+    assert_eq!(look(&view, true, later).look_again, Some(now + timeout));
     let sent_now = look(&view, false, later);
     assert_eq!(sent_now.tasks[0].desired_state, TaskState::Remove);
     assert!(sent_now.look_again.is_none());
@@ -74,14 +74,14 @@ async fn a_board_that_does_not_answer_is_waited_for_only_so_long() {
     changes(&view, &node, &mut sent, &connections(now));
     let mut ends = (**view.task(&"a".into()).unwrap()).clone();
     ends.desired_state = TaskState::Shutdown;
-    let patience = patience(&ends);
+    let timeout = drain_timeout(&ends);
     let view = view.apply(2, Transaction::new().update(ends)).unwrap();
     assert!(
         changes(&view, &node, &mut sent, &connections(now))
             .tasks
             .is_empty()
     );
-    let last = changes(&view, &node, &mut sent, &connections(now + patience));
+    let last = changes(&view, &node, &mut sent, &connections(now + timeout));
     assert_eq!(last.tasks.len(), 1);
 }
 

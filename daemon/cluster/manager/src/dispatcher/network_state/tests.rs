@@ -76,7 +76,7 @@ fn a_task_is_reached_until_all_that_know_it_acknowledged_otherwise() {
 fn a_new_leader_waits_for_those_that_have_not_found_it() {
     let (states, now, task) = (NetworkStates::default(), Instant::now(), task_and_map(false).0);
     let nodes = [NodeId::from("a"), NodeId::from("b")];
-    states.expect(nodes.iter().cloned(), now);
+    states.mark_away(nodes.iter().cloned(), now);
     for node in &nodes {
         assert!(states.reaches(&task, &|_| false, now));
         let (session, _) = states.open(node, now);
@@ -107,7 +107,7 @@ fn a_node_that_stays_behind_delays_tasks_only_at_first() {
 fn a_standalone_container_does_not_wait_for_a_daemon_to_restart() {
     let (states, now, mut task) = (NetworkStates::default(), Instant::now(), task_and_map(false).0);
     task.origin.standalone = Some(Default::default());
-    states.expect([NodeId::from("n")].into_iter(), now);
+    states.mark_away([NodeId::from("n")].into_iter(), now);
     assert!(states.reaches(&task, &|_| false, now));
     assert!(!states.reaches(&task, &|_| false, now + TIMEOUT));
 }
