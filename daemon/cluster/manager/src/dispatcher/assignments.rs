@@ -28,8 +28,8 @@ pub(super) struct SentAssignments {
 
 /// The boards' networks, as far as the end of a task depends on them.
 pub(super) struct Connections<'a> {
-    /// True if a board may still send new connections to the task.
-    pub reaches: &'a (dyn Fn(&Task) -> bool + Sync),
+    /// If a board may still send new connections to the task, the end of the wait for that board.
+    pub reached_until: &'a (dyn Fn(&Task) -> Option<Instant> + Sync),
     /// The time.
     pub now: Instant,
 }
@@ -141,16 +141,16 @@ impl SentAssignments {
         true
     }
 
-    /// The state that a task is to have as far as its node knows; since when, and until when at most, its end is not sent.
+    /// The state that a task is to have as far as its node knows; since when its end is not sent, and when to look again.
     fn holds(&self, task: &Task, connections: &Connections<'_>) -> Option<(TaskState, Instant, Instant)> {
         let ends = |state: TaskState| state >= TaskState::Shutdown;
         let known = self.tasks.get(&task.id)?;
         let ends_now = ends(task.desired_state) && !ends(*known);
-        if !ends_now || task.held().is_empty() || !(connections.reaches)(task) {
+        if !ends_now || task.held().is_empty() {
             return None;
         }
         let since = self.held.get(&task.id).copied().unwrap_or(connections.now);
-        let until = since + drain_timeout(task);
+        let until = (connections.reached_until)(task)?.min(since + drain_timeout(task));
         (until > connections.now).then_some((*known, since, until))
     }
 }

@@ -1,8 +1,8 @@
 use super::*;
 use model::{
     Driver, Endpoint as Given, EndpointSpec, IpamConfig, IpamOptions, NetworkAttachment,
-    NetworkAttachmentConfig, Node, PortConfig, Replicated, Service, TaskState, TaskStatus, VXLAN_OPTION,
-    VirtualIp,
+    NetworkAttachmentConfig, Node, NodeState, PortConfig, Replicated, Service, TaskState, TaskStatus,
+    VXLAN_OPTION, VirtualIp,
 };
 use plan::{NodeReport, Reports};
 use state::Transaction;
@@ -461,6 +461,26 @@ fn a_silent_boards_task_takes_no_new_connections_and_keeps_the_open_ones_until_i
     replaced.update(task.clone());
     let view = view.apply(view.index() + 1, &replaced).unwrap();
     assert_eq!(sights(&view, &reports, &task), (Some(false), None));
+}
+
+#[test]
+fn a_node_is_gone_once_it_is_removed_down_or_unreachable() {
+    let (view, mut reports) = world();
+    let mut is_gone = |node: &str, state, unreachable| {
+        let report = reports.nodes.entry(node.into()).or_default();
+        (report.state, report.unreachable) = (state, unreachable);
+        Topology::default()
+            .advanced(&view, &reports)
+            .is_gone(&node.into())
+    };
+    assert!(!is_gone("a", NodeState::Ready, false));
+    assert!(
+        !is_gone("a", NodeState::Unknown, false),
+        "a new leader has not heard of it yet"
+    );
+    assert!(is_gone("a", NodeState::Ready, true));
+    assert!(is_gone("a", NodeState::Down, false));
+    assert!(is_gone("removed", NodeState::Ready, false));
 }
 
 #[test]

@@ -142,16 +142,22 @@ impl NetworkStates {
         inner.away.values().all(|since| *since + TIMEOUT <= now) && inner.states.values().all(has_it)
     }
 
-    /// True if a node may still send new connections to the task. Nodes that are gone are not waited for.
-    pub(super) fn reaches(&self, task: &Task, is_gone: &dyn Fn(&NodeId) -> bool, now: Instant) -> bool {
-        let is_awaited = |id: &NodeId, since: Instant| since + drain_timeout(task) > now && !is_gone(id);
+    /// If a node may still send new connections to the task, the end of the wait for that node. Nodes that are gone are not waited for.
+    pub(super) fn reached_until(
+        &self,
+        task: &Task,
+        is_gone: &dyn Fn(&NodeId) -> bool,
+        now: Instant,
+    ) -> Option<Instant> {
         let mut inner = self.inner.lock();
-        if inner.away.iter().any(|(id, since)| is_awaited(id, *since)) {
-            return true;
-        }
         inner.away.retain(|_, since| *since + RESTART_TIMEOUT > now);
-        let mut reaching = inner.states.iter().filter(|(_, state)| state.reaches(task));
-        reaching.any(|(id, state)| is_awaited(id, state.behind_since.unwrap_or(now)))
+        let away = inner.away.iter().map(|(id, since)| (id, *since));
+        let reaching = inner.states.iter().filter(|(_, state)| state.reaches(task));
+        let reaching = reaching.map(|(id, state)| (id, state.behind_since.unwrap_or(now)));
+        away.chain(reaching)
+            .map(|(id, since)| (id, since + drain_timeout(task)))
+            .find(|(id, until)| *until > now && !is_gone(id))
+            .map(|(_, until)| until)
     }
 }
 

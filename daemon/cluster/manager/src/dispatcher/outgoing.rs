@@ -57,7 +57,7 @@ pub(super) async fn run(
         if state.is_confirmed {
             let is_gone = |node: &NodeId| moment.topology.is_gone(node);
             let connections = Connections {
-                reaches: &|task: &Task| inner.network_states.reaches(task, &is_gone, looked),
+                reached_until: &|task: &Task| inner.network_states.reached_until(task, &is_gone, looked),
                 now: looked,
             };
             let changes = assignments::changes(view, &node.id, &mut assigned, &connections);

@@ -1,6 +1,7 @@
 use super::*;
 use model::Hidden;
 use state::Transaction;
+use std::time::Duration;
 
 fn task(id: &str, node: &str, desired: TaskState) -> Task {
     let mut task = Task {
@@ -16,7 +17,7 @@ fn task(id: &str, node: &str, desired: TaskState) -> Task {
 
 fn differs(view: &View, node: &NodeId, sent: &mut SentAssignments) -> AssignmentChanges {
     let connections = Connections {
-        reaches: &|_| false,
+        reached_until: &|_| None,
         now: Instant::now(),
     };
     changes(view, node, sent, &connections)
@@ -28,15 +29,16 @@ async fn the_end_of_a_task_is_sent_once_it_gets_no_new_connections() {
         .apply(1, Transaction::new().create(task("a", "n", TaskState::Running)))
         .unwrap();
     let (node, mut sent, now) = (NodeId::from("n"), SentAssignments::default(), Instant::now());
-    let mut look = |view: &View, reaches: bool, now| {
+    let much_later = Some(now + Duration::from_secs(3600));
+    let mut look = |view: &View, reached_until: Option<Instant>, now| {
         let connections = Connections {
-            reaches: &|_| reaches,
+            reached_until: &|_| reached_until,
             now,
         };
         changes(view, &node, &mut sent, &connections)
     };
     assert_eq!(
-        look(&view, true, now).tasks.len(),
+        look(&view, much_later, now).tasks.len(),
         1,
         "a wanted task is sent at once"
     );
@@ -44,18 +46,21 @@ async fn the_end_of_a_task_is_sent_once_it_gets_no_new_connections() {
     ends.desired_state = TaskState::Remove;
     let timeout = drain_timeout(&ends);
     let view = view.apply(2, Transaction::new().update(ends)).unwrap();
-    let held = look(&view, true, now);
+    let held = look(&view, much_later, now);
     assert!(held.is_empty());
     assert_eq!(held.look_again, Some(now + timeout));
     let later = now + timeout / 2;
-    assert_eq!(look(&view, true, later).look_again, Some(now + timeout));
-    let sent_now = look(&view, false, later);
+    assert_eq!(look(&view, much_later, later).look_again, Some(now + timeout));
+    // No news tells that the wait for a board has ended.
+    let sooner = Some(later + timeout / 4);
+    assert_eq!(look(&view, sooner, later).look_again, sooner);
+    let sent_now = look(&view, None, later);
     assert_eq!(sent_now.tasks[0].desired_state, TaskState::Remove);
     assert!(sent_now.look_again.is_none());
     // A node that gets it for the first time gets it as it is.
     let mut fresh = SentAssignments::default();
     let connections = Connections {
-        reaches: &|_| true,
+        reached_until: &|_| much_later,
         now,
     };
     assert_eq!(changes(&view, &node, &mut fresh, &connections).tasks.len(), 1);
@@ -67,8 +72,9 @@ async fn a_board_that_does_not_answer_is_waited_for_only_so_long() {
         .apply(1, Transaction::new().create(task("a", "n", TaskState::Running)))
         .unwrap();
     let (node, mut sent, now) = (NodeId::from("n"), SentAssignments::default(), Instant::now());
+    let much_later = |_: &Task| Some(now + Duration::from_secs(3600));
     let connections = |now| Connections {
-        reaches: &|_| true,
+        reached_until: &much_later,
         now,
     };
     changes(&view, &node, &mut sent, &connections(now));

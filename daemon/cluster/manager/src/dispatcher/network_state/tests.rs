@@ -40,7 +40,7 @@ fn only_the_newest_map_of_the_newest_session_is_acknowledged() {
 fn a_task_is_reached_until_all_that_know_it_acknowledged_otherwise() {
     let (states, now, task) = (NetworkStates::default(), Instant::now(), task_and_map(false).0);
     let nodes = [NodeId::from("a"), NodeId::from("b")];
-    let reaches = |now| states.reaches(&task, &|_| false, now);
+    let reaches = |now| states.reached_until(&task, &|_| false, now).is_some();
     let sessions = nodes.clone().map(|node| states.open(&node, now).0);
     let send =
         |at: usize, accepts_connections| states.send(&nodes[at], sessions[at], map(accepts_connections), now);
@@ -65,10 +65,14 @@ fn a_task_is_reached_until_all_that_know_it_acknowledged_otherwise() {
     // A node that has lost its session is waited for only so long, and not at all if its board is gone.
     send(1, true);
     let is_gone = |node: &NodeId| *node == nodes[1];
-    assert!(reaches(now) && !states.reaches(&task, &is_gone, now));
+    assert!(reaches(now) && states.reached_until(&task, &is_gone, now).is_none());
     states.close(&nodes[1], sessions[1], now);
-    assert!(reaches(now) && !states.reaches(&task, &is_gone, now));
-    assert!(reaches(now + TIMEOUT), "its daemon may be restarting");
+    assert!(reaches(now) && states.reached_until(&task, &is_gone, now).is_none());
+    assert_eq!(
+        states.reached_until(&task, &|_| false, now + TIMEOUT),
+        Some(now + RESTART_TIMEOUT),
+        "its daemon may be restarting"
+    );
     assert!(!reaches(now + RESTART_TIMEOUT));
 }
 
@@ -78,18 +82,18 @@ fn a_new_leader_waits_for_those_that_have_not_found_it() {
     let nodes = [NodeId::from("a"), NodeId::from("b")];
     states.mark_away(nodes.iter().cloned(), now);
     for node in &nodes {
-        assert!(states.reaches(&task, &|_| false, now));
+        assert!(states.reached_until(&task, &|_| false, now).is_some());
         let (session, _) = states.open(node, now);
         states.acknowledge(node, states.send(node, session, map(false), now));
     }
-    assert!(!states.reaches(&task, &|_| false, now));
+    assert!(states.reached_until(&task, &|_| false, now).is_none());
 }
 
 #[test]
 fn a_node_that_stays_behind_delays_tasks_only_at_first() {
     let (states, now, task) = (NetworkStates::default(), Instant::now(), task_and_map(false).0);
     let node = NodeId::from("n");
-    let reaches = |now| states.reaches(&task, &|_| false, now);
+    let reaches = |now| states.reached_until(&task, &|_| false, now).is_some();
     let (session, _) = states.open(&node, now);
     states.acknowledge(&node, states.send(&node, session, map(true), now));
     let begun = now + RESTART_TIMEOUT;
@@ -108,6 +112,6 @@ fn a_standalone_container_does_not_wait_for_a_daemon_to_restart() {
     let (states, now, mut task) = (NetworkStates::default(), Instant::now(), task_and_map(false).0);
     task.origin.standalone = Some(Default::default());
     states.mark_away([NodeId::from("n")].into_iter(), now);
-    assert!(states.reaches(&task, &|_| false, now));
-    assert!(!states.reaches(&task, &|_| false, now + TIMEOUT));
+    assert!(states.reached_until(&task, &|_| false, now).is_some());
+    assert!(states.reached_until(&task, &|_| false, now + TIMEOUT).is_none());
 }
