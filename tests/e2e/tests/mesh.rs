@@ -29,15 +29,16 @@ fn who(lab: &Lab, target: SocketAddr) -> Result<(String, String)> {
     ))
 }
 
+/// The tasks that answer two rounds of requests, if so many take turns.
+fn answering(lab: &Lab, target: SocketAddr, tasks: usize) -> Result<BTreeSet<String>> {
+    (0..2 * tasks).map(|_| Ok(who(lab, target)?.0)).collect()
+}
+
 /// Waits until each board sends to exactly so many tasks.
 fn in_turn(lab: &Lab, boards: &[usize], tasks: usize) -> Result<()> {
     for target in at(lab, boards) {
         lab.wait_for(&format!("{tasks} tasks behind {target}"), TIMEOUT, || {
-            let mut names = BTreeSet::new();
-            for _ in 0..2 * tasks {
-                names.insert(who(lab, target)?.0);
-            }
-            Ok(Some(()).filter(|()| names.len() == tasks))
+            Ok((answering(lab, target, tasks)?.len() == tasks).then_some(()))
         })?;
     }
     Ok(())
@@ -359,16 +360,14 @@ fn under_load(lab: &Lab, what: &str, act: impl FnOnce() -> Result<()>) -> Result
 fn services_reach_each_other_also_while_tasks_are_replaced(lab: &Lab) -> Result<()> {
     let board = lab.board(1);
     docker(board, "network create -d overlay onet")?;
-    docker(
-        board,
-        "service create -d --name web --replicas 3 --network name=onet,alias=site --publish 8080:80 --update-order start-first \
-         --update-monitor 1s whoami",
+    serving(
+        lab,
+        "--network name=onet,alias=site --update-order start-first --update-monitor 1s",
     )?;
-    settled(lab, board, "web", 3)?;
     let ask = "service create -d --name client --network onet busybox:latest sh -c";
     let script = "while :; do wget -q -O - http://web/; wget -q -O - http://site/; sleep 1; done";
     board.docker(&words_with(ask, script)).ok()?;
-    lab.wait_for(
+    let old = lab.wait_for(
         "answers of all three tasks by the virtual address",
         TIMEOUT,
         || {
@@ -376,19 +375,24 @@ fn services_reach_each_other_also_while_tasks_are_replaced(lab: &Lab) -> Result<
                 .docker(&["service", "logs", "--raw", "client"])
                 .ok()
                 .unwrap_or_default();
-            let names: BTreeSet<&str> = said
+            let names: BTreeSet<String> = said
                 .lines()
                 .filter(|line| line.starts_with(|c: char| c.is_ascii_hexdigit()) && !line.contains('.'))
+                .map(str::to_owned)
                 .collect();
-            Ok(Some(()).filter(|()| names.len() == 3))
+            Ok(Some(names).filter(|names| names.len() == 3))
         },
     )?;
 
-    // Every task is replaced while clients ask: no request is lost.
-    in_turn(lab, &[1, 2, 3], 3)?;
-    let load = lab.load(&at(lab, &[1, 2, 3]), Style::connecting())?;
-    docker(board, "service update --force web")?;
-    let tally = load.stop()?.clean()?;
-    assert!(tally.by.len() >= 6, "old and new tasks answered: {:?}", tally.by);
-    Ok(())
+    under_load(lab, "an update that starts new tasks first", || {
+        docker(board, "service update --force web")?;
+        // The command returns when the last new task runs; boards hear of that task a moment later.
+        for target in at(lab, &[1, 2, 3]) {
+            lab.wait_for(&format!("only new tasks behind {target}"), TIMEOUT, || {
+                let names = answering(lab, target, 3)?;
+                Ok((names.len() == 3 && names.is_disjoint(&old)).then_some(()))
+            })?;
+        }
+        Ok(())
+    })
 }
