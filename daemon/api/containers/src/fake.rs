@@ -19,6 +19,8 @@ pub struct Fake {
     pub calls: Mutex<Vec<String>>,
     /// The number of containers beside `web`.
     pub others: usize,
+    /// The task that all containers have, but for their names.
+    pub task: Mutex<Task>,
     /// Transactions that go through before the leader is lost.
     pub commits: Mutex<usize>,
     /// The state of the containers' processes.
@@ -42,6 +44,7 @@ impl Default for Fake {
         Self {
             calls: Mutex::default(),
             others: 0,
+            task: Mutex::default(),
             commits: Mutex::new(usize::MAX),
             state: Mutex::new(LocalState::Running),
             starts: false,
@@ -122,7 +125,7 @@ impl Cluster for Fake {
         };
         let [_, node] = self.nodes().map(Arc::new);
         let one = |(id, name): (String, String)| {
-            let mut task = Task::default();
+            let mut task = self.task.lock().unwrap().clone();
             task.origin.service_name = name;
             task.origin.standalone = Some(standalone.clone());
             ClusterContainer {

@@ -11,9 +11,11 @@ use tokio::time::Instant;
 
 /// The timeout for another board to report whether a container is running.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// The timeout for the leader's change to a container, such as a freed address, to become visible here.
+/// The timeout for the leader's change to a container to become visible here.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
-/// The polling interval for that change, as a worker has no store to watch.
+/// The timeout for a freed address to reach the container that asks for it. That takes several commits, perhaps on slow cards.
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(10);
+/// The polling interval for such changes, as a worker has no store to watch.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Containers {
@@ -89,7 +91,7 @@ impl Containers {
             }
             Ok::<_, Error>(())
         };
-        match tokio::time::timeout(CHANGE_TIMEOUT, moved).await {
+        match tokio::time::timeout(ADDRESS_TIMEOUT, moved).await {
             Ok(moved) => moved,
             Err(_) => Err(Error::Forbidden("Address already in use".to_owned())),
         }
@@ -140,7 +142,52 @@ fn share_address(one: &PortConfig, other: &PortConfig) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::Standalone;
+    use crate::fake::Fake;
+    use model::{
+        EndpointIpamConfig, EndpointSettings, NetworkAttachment, NetworkAttachmentConfig, Standalone,
+    };
+    use std::sync::Arc;
+
+    /// A task that asks for 10.5.0.9, and holds this address.
+    fn task_with(address: &str) -> Task {
+        let mut held = NetworkAttachment {
+            addresses: Some(vec![format!("{address}/24")]),
+            ..NetworkAttachment::default()
+        };
+        held.network.id = "fixed".into();
+        let ipam_config = EndpointIpamConfig {
+            ipv4_address: "10.5.0.9".to_owned(),
+            ..EndpointIpamConfig::default()
+        };
+        let mut task = Task {
+            networks_attachments: Some(vec![held]),
+            ..Task::default()
+        };
+        task.spec.networks = Some(vec![NetworkAttachmentConfig {
+            target: Some("fixed".to_owned()),
+            endpoint: Some(EndpointSettings {
+                ipam_config: Some(ipam_config),
+                ..EndpointSettings::default()
+            }),
+            ..NetworkAttachmentConfig::default()
+        }]);
+        task
+    }
+
+    /// `docker compose up` starts a container right after it has removed the one that had the address.
+    #[tokio::test(start_paused = true)]
+    async fn a_start_waits_for_a_slow_leader_to_hand_over_an_address() {
+        let cluster = Arc::new(Fake::default());
+        *cluster.task.lock().unwrap() = task_with("10.5.0.2");
+        let containers = cluster.containers();
+        let taken = containers.check_start("web").await;
+        assert!(matches!(taken, Err(Error::Forbidden(_))), "{taken:?}");
+        let hand_over = async {
+            tokio::time::sleep(Duration::from_secs(6)).await;
+            *cluster.task.lock().unwrap() = task_with("10.5.0.9");
+        };
+        tokio::join!(containers.check_start("web"), hand_over).0.unwrap();
+    }
 
     fn container(id: &str, port: u16) -> ClusterContainer {
         let mut task = Task::default();
