@@ -129,7 +129,9 @@ fn the_docker_command_is_warned(project: &Project<'_>) -> Result<()> {
         &update("--replicas 2")?,
         "several replicas write to the volume notes_db",
     )?;
-    contains(&conditions(project)?, "several-writers")?;
+    lab::must_become("the warning", TIMEOUT, || {
+        contains(&conditions(project)?, "several-writers")
+    })?;
     let two = until(project.lab, project.board, "service ps -q notes_db", |all| {
         all.lines().count() >= 2
     })?;

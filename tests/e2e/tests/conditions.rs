@@ -145,7 +145,7 @@ fn a_hot_board_is_shown_and_not_stored(
 fn files_without_a_backup_get_a_hint(lab: &Lab, board: &Board, browser: &mut Browser) -> Result<()> {
     let create =
         "service create -d --name db --stop-grace-period 1s --mount src=rows,dst=/data busybox sh -c";
-    let program = "head -c 30000000 /dev/urandom > /data/new && mv /data/new /data/rows; exec sleep 1000";
+    let program = "head -c 60000000 /dev/urandom > /data/new && mv /data/new /data/rows; exec sleep 1000";
     // Pausing this board places the volume on the other board, without a constraint.
     docker(
         board,
@@ -183,7 +183,7 @@ fn the_page_follows_and_cancels_a_move(
         page::password(manager, &["--role", "view", "--new"])?,
     );
     sign_in_anew(lab, browser, &view)?;
-    // The copy takes four minutes, longer than any wait for the page.
+    // The copy takes eight minutes, longer than the steps on the page take on a busy machine.
     worker
         .sh(&words(
             "tc qdisc add dev eth0 root tbf rate 1mbit burst 32k latency 50ms",

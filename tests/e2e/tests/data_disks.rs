@@ -135,9 +135,14 @@ fn a_disk_is_used_with_consent_and_brings_its_services_along() -> Result<()> {
     })?;
     lab.part("unplugged", || unplugged(lab, manager, worker, ssd, used))?;
     lab.part("a power cut", || {
-        let rows = synced(manager)?;
+        let log = docker(manager, "service logs --raw db")?;
+        let (rows, starts) = (last(&log, "synced"), log.matches("found").count());
         worker.power_off()?;
         worker.start()?;
+        // The task outlasts the cut, and its log still has the rows from before.
+        until(lab, manager, "service logs --raw db", |log| {
+            log.matches("found").count() > starts
+        })?;
         writes_on(lab, manager, worker, rows)
     })?;
     lab.part("a file system that fails", || fails(lab, manager, worker, used))?;

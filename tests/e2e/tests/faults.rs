@@ -340,7 +340,14 @@ fn containerd_is_killed(lab: &Lab) -> Result<()> {
             "service ps --no-trunc --format {{.ID}}{{.DesiredState}} own",
         )
     };
-    let (before, processes) = (tasks()?, workers(board));
+    // Until the stand-in for nginx has started its server, the script's children have the script's name.
+    until(lab, board, "service logs --raw own", |said| {
+        said.lines().count() == 3
+    })?;
+    let processes = lab.wait_for("three more servers", TIMEOUT, || {
+        Ok(Some(workers(board)).filter(|now| now.difference(&others).count() == 3))
+    })?;
+    let before = tasks()?;
     kill(containerd(board)?, Signal::SIGKILL)?;
     lab.wait_for("the daemon to notice", TIMEOUT, || {
         let said = std::fs::read_to_string(board.log())?;

@@ -54,7 +54,9 @@ pub fn address_survives_boards_and_quorum(lab: &Lab) -> Result<()> {
         lab.wait_for("no holder", TIMEOUT, || {
             Ok(holders(lab, &[1, 2, 3], leased)?.is_empty().then_some(()))
         })?;
-        contains(&address(board, "")?, "no floating address")
+        lab::must_become("the board's status", TIMEOUT, || {
+            contains(&address(board, "")?, "no floating address")
+        })
     })?;
     docker(board, "service rm floating").map(drop)
 }

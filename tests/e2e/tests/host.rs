@@ -18,9 +18,14 @@ fn a_board_by_itself() -> Result<()> {
     assert_eq!(docker(board, STATE)?, "inactive");
     let lines = "docker network create own >/dev/null && docker network inspect --format '{{.Driver}} {{.Scope}}' own; \
                  docker run -d --name web --network own -p 8080:80 -v data:/data nginx:1.10 >/dev/null; \
-                 docker run --rm --network own busybox wget -qO /dev/null http://web && echo found; \
                  docker exec web sh -c 'echo kept >/data/file; echo kept >/layer'";
-    assert_eq!(script(board, lines)?, "bridge local\nfound");
+    assert_eq!(script(board, lines)?, "bridge local");
+    until(
+        &lab,
+        board,
+        "run --rm --network own busybox wget -qO- http://web",
+        |page| page.contains("nginx"),
+    )?;
     let id = docker(board, "ps -q --no-trunc")?;
     let started = docker(board, "inspect --format {{.State.StartedAt}} web")?;
     let image = script(board, "tar c -C /etc passwd | docker import - mine:1")?;

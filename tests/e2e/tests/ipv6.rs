@@ -1,7 +1,7 @@
 //! Published ports and the web page at the boards' IPv6 addresses, for a client on the LAN and one beyond its router.
 
 use anyhow::{Context as _, Result, bail, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, settled};
+use bramble_e2e::{TIMEOUT, contains, docker, settled, until};
 use lab::{Board, Lab};
 use nix::sys::socket::{
     self, AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, SockaddrIn6, sockopt,
@@ -48,6 +48,10 @@ pub fn ports_and_the_page_answer_by_ipv6(lab: &Lab) -> Result<()> {
         .iter()
         .map(|board| advertised_address(lab, board, PREFIX));
     let addresses = boards.collect::<Result<Vec<_>>>()?;
+    // A datagram is sent once, and may go to either task.
+    until(lab, first, "service logs --raw six", |said| {
+        said.matches("serving on port").count() == 2
+    })?;
     settled(lab, first, "six", 2)?;
 
     lab.part("a client on the LAN is answered, and seen", || {

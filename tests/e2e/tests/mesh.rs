@@ -1,7 +1,7 @@
 //! The routing mesh: exact turns, the client's own address, and nothing dropped while things change.
 
 use anyhow::{Context, Result, ensure};
-use bramble_e2e::{TIMEOUT, docker, leader, settled, tasks, until, words_with};
+use bramble_e2e::{HEALTH_CHECK, TIMEOUT, docker, leader, settled, tasks, until, words_with};
 use lab::{Lab, Stopwatch, Style, Tally};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -10,9 +10,6 @@ use std::time::Duration;
 const PORT: u16 = 8080;
 /// The downtime of a daemon that restarts slowly. It is longer than a leader waits for a daemon that is connected.
 const SLOW_RESTART: Duration = Duration::from_secs(9);
-/// A process runs a moment before it listens: only with a check is a task not called too early.
-const ASK: &str =
-    "--health-cmd wget${IFS}-qO-${IFS}127.0.0.1 --health-start-period 30s --health-start-interval 200ms";
 
 fn at(lab: &Lab, boards: &[usize]) -> Vec<SocketAddr> {
     let address = |number: &usize| (lab.board(*number).address(), PORT).into();
@@ -49,7 +46,9 @@ fn serving(lab: &Lab, options: &str) -> Result<()> {
     let board = lab.board(1);
     docker(
         board,
-        &format!("service create -d --name web --replicas 3 {ASK} {options} -p 8080:80 whoami:latest"),
+        &format!(
+            "service create -d --name web --replicas 3 {HEALTH_CHECK} {options} -p 8080:80 whoami:latest"
+        ),
     )?;
     settled(lab, board, "web", 3)?;
     in_turn(lab, &[1, 2, 3], 3)
@@ -107,11 +106,11 @@ fn boards_take_exact_turns_and_tasks_see_the_client_itself(lab: &Lab) -> Result<
         ensure!(counts.values().all(|count| *count == 33), "{target}: {counts:?}");
     }
     // From a board itself, by its own address, by another's and by the loopback's; also where no task runs.
+    // Not detached: the task that scaling leaves may be replaced next.
     docker(
         board,
-        "service update -d --constraint-add node.hostname==board-3 --replicas 1 web",
+        "service update --update-monitor 1s --constraint-add node.hostname==board-3 --replicas 1 web",
     )?;
-    settled(lab, board, "web", 1)?;
     in_turn(lab, &[1, 2, 3], 1)?;
     for from in lab.boards() {
         for to in [[127, 0, 0, 1].into(), from.address(), lab.board(2).address()] {

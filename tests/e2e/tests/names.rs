@@ -1,7 +1,9 @@
 //! Names, as containers ask for them.
 
 use anyhow::{Context, Result};
-use bramble_e2e::{TIMEOUT, contains, docker, notice_soon, running, settled, until, words_with};
+use bramble_e2e::{
+    HEALTH_CHECK, TIMEOUT, contains, docker, notice_soon, running, settled, until, words_with,
+};
 use lab::{Board, Lab};
 use std::collections::BTreeSet;
 
@@ -245,7 +247,9 @@ fn a_service_on_its_way_to_another_network_is_still_reached(lab: &Lab) -> Result
     let create = "service create -d --stop-grace-period 1s";
     docker(
         board,
-        &format!("{create} --name web --replicas 2 --update-delay 1h --network old nginx:1.10"),
+        &format!(
+            "{create} --name web --replicas 2 --update-delay 1h --network old {HEALTH_CHECK} nginx:1.10"
+        ),
     )?;
     // It is in both, one of which has nobody to serve it when the update begins.
     docker(

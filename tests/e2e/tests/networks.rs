@@ -306,12 +306,15 @@ fn reaches(lab: &Lab, task: &Value, addresses: &[String]) -> Result<()> {
     let name = &node["Description"]["Hostname"];
     let board = lab.boards().iter().find(|board| *name == board.name());
     let netns = format!("--net=/run/bramble/netns/{id}");
+    let board = board.context("no board runs the task")?;
     for address in addresses {
         let ping = [
             "nsenter", &netns, "busybox", "ping6", "-c", "1", "-W", "5", address,
         ];
-        let said = board.context("no board runs the task")?.sh(&ping).ok()?;
-        contains(&said, " 0% packet loss")?;
+        // The other board may not have heard of a new task yet.
+        lab::must_become(&format!("an echo of {address}"), TIMEOUT, || {
+            contains(&board.sh(&ping).ok()?, " 0% packet loss")
+        })?;
     }
     Ok(())
 }

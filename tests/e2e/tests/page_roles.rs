@@ -3,14 +3,10 @@
 use anyhow::{Result, ensure};
 use bramble_e2e::browser::Browser;
 use bramble_e2e::{
-    TIMEOUT, bramble, contains, docker, manager_and_worker, notice_soon, page, script, settled,
+    HEALTH_CHECK, TIMEOUT, bramble, contains, docker, manager_and_worker, notice_soon, page, script, settled,
 };
 use lab::{Board, Lab, Style};
 use serde_json::json;
-
-/// A process runs a moment before it listens: only with a check is a task not called too early.
-const CREATE: &str = "service create -d --name web --replicas 2 -p 8080:80 --update-delay 0s --update-monitor 1s \
-    --health-cmd wget${IFS}-qO-${IFS}127.0.0.1 --health-start-period 30s --health-start-interval 200ms nginx:1.10";
 
 /// Sends a form as whoever has signed in, past the page's buttons; the answer's status.
 pub fn send(browser: &mut Browser, path: &str, form: &str) -> Result<u64> {
@@ -26,7 +22,8 @@ pub fn send(browser: &mut Browser, path: &str, form: &str) -> Result<u64> {
 pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> Result<()> {
     let (manager, worker) = manager_and_worker(lab);
     let (board, other) = (lab.board(manager), lab.board(worker));
-    docker(board, CREATE)?;
+    let create = "service create -d --name web --replicas 2 -p 8080:80 --update-delay 0s --update-monitor 1s";
+    docker(board, &format!("{create} {HEALTH_CHECK} nginx:1.10"))?;
     settled(lab, board, "web", 2)?;
     let view = page::password(board, &["--role", "view", "--new"])?;
     let deploy = page::password(board, &["--role", "deploy", "--new"])?;

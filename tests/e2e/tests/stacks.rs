@@ -162,7 +162,12 @@ fn at_home(lab: &Lab, board: &Board) -> Result<()> {
     )?;
     contains(&placed, "home_zigbee2mqtt.1=board-2")?;
     contains(&placed, "home_homeassistant.1=board-3")?;
-    let page = lab.board(3).get(([127, 0, 0, 1], 8123).into(), "/")?.ok()?;
+    let page = lab.wait_for("Home Assistant's page", TIMEOUT, || {
+        lab.board(3)
+            .get(([127, 0, 0, 1], 8123).into(), "/")?
+            .ok()
+            .map(Some)
+    })?;
     contains(&page.body, "homeassistant/home-assistant on board-3")?;
     until(lab, board, "service logs home_mosquitto", |said| {
         said.contains("mosquitto.conf: ")

@@ -201,8 +201,8 @@ fn kept(lab: &Lab) -> Result<()> {
                rename keep kept; docker restart kept";
     assert_eq!(script(one, run)?, "1\n2\nkept");
     until(lab, other, "logs kept", |said| said == "1\n2\n3")?;
-    contains(&docker(other, "ps -a --filter name=kept")?, "Exited (0)")?;
     assert_eq!(docker(other, "wait kept")?.trim(), "0");
+    contains(&docker(other, "ps -a --filter name=kept")?, "Exited (0)")?;
     // One that goes when it ends stays when it is restarted.
     docker(one, "run -d --rm --name brief busybox sleep 1000")?;
     docker(other, "restart -t 0 brief")?;

@@ -170,6 +170,7 @@ fn an_interrupted_move_is_undone(lab: &Lab, manager: &Board, worker: &Board) -> 
     ensure!(!moving.wait()?.success(), "the new board is off");
     runs_again(lab, manager)?;
     worker.start()?;
+    lab.ready()?;
     nothing_is_left(lab, worker)?;
     docker(manager, "rm -f slow")?;
     docker(manager, "volume rm slow")?;
