@@ -149,15 +149,17 @@ impl NetworkStates {
         is_gone: &dyn Fn(&NodeId) -> bool,
         now: Instant,
     ) -> Option<Instant> {
+        let wait_for = |id: &NodeId, since: Instant| {
+            Some(since + drain_timeout(task)).filter(|until| *until > now && !is_gone(id))
+        };
         let mut inner = self.inner.lock();
+        // After an election thousands of nodes may be away, and the first one decides.
+        if let Some(until) = inner.away.iter().find_map(|(id, since)| wait_for(id, *since)) {
+            return Some(until);
+        }
         inner.away.retain(|_, since| *since + RESTART_TIMEOUT > now);
-        let away = inner.away.iter().map(|(id, since)| (id, *since));
-        let reaching = inner.states.iter().filter(|(_, state)| state.reaches(task));
-        let reaching = reaching.map(|(id, state)| (id, state.behind_since.unwrap_or(now)));
-        away.chain(reaching)
-            .map(|(id, since)| (id, since + drain_timeout(task)))
-            .find(|(id, until)| *until > now && !is_gone(id))
-            .map(|(_, until)| until)
+        let mut reaching = inner.states.iter().filter(|(_, state)| state.reaches(task));
+        reaching.find_map(|(id, state)| wait_for(id, state.behind_since.unwrap_or(now)))
     }
 }
 
