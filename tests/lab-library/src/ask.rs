@@ -9,8 +9,7 @@ use crate::{Board, CommandOutput, Lab, Stopwatch, pause};
 
 /// For what a cluster does by itself. Generous: a machine may be busy, and no test asserts times.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
-/// Options for a service that serves HTTP at port 80. A process runs a moment before it listens: only with a check is a task not called
-/// too early.
+/// Options that give a web server at port 80 a health check. Without the check, a task may get connections before it listens.
 pub const HEALTH_CHECK: &str =
     "--health-cmd wget${IFS}-qO-${IFS}127.0.0.1 --health-start-period 30s --health-start-interval 200ms";
 /// Between two signs of life of a board, and a little more.

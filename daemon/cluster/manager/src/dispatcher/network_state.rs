@@ -153,7 +153,7 @@ impl NetworkStates {
             Some(since + drain_timeout(task)).filter(|until| *until > now && !is_gone(id))
         };
         let mut inner = self.inner.lock();
-        // After an election thousands of nodes may be away, and the first one decides.
+        // After an election thousands of nodes may be away, so the search ends at the first.
         if let Some(until) = inner.away.iter().find_map(|(id, since)| wait_for(id, *since)) {
             return Some(until);
         }
