@@ -8,6 +8,7 @@
 use std::{
     fs,
     io::Write,
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -19,6 +20,7 @@ use super::firmware::{Partition, TABLE_BYTES, partitions};
 
 /// Cards are sold in about these sizes, and QEMU's SD controller wants a power of two.
 pub const CARD_BYTES: u64 = 8 << 30;
+const SECTOR_BYTES: u64 = 512;
 
 /// A card. It is read and written here only while no machine runs with it.
 #[derive(Debug)]
@@ -87,18 +89,48 @@ impl Card {
     /// # Errors
     /// When the card has no such partition, or no room.
     pub fn put(&self, number: u32, files: &[(&str, &[u8])]) -> Result<()> {
-        let all = self.partitions()?;
-        let found = all.iter().find(|one| one.number == number);
-        let at = *found.with_context(|| format!("{} has no partition {number}", self.file.display()))?;
+        let at = self.partition(number)?;
         let fat = self.fat(number)?;
         for (name, content) in files {
             fat.write(name, content)?;
         }
+        self.write(&fat.file, at.start, at.length)
+    }
+
+    /// Overwrites bytes of any partition, from `offset` within that partition on.
+    ///
+    /// # Errors
+    /// When the card has no such partition, or the bytes go beyond its end.
+    pub fn overwrite(&self, number: u32, offset: u64, bytes: &[u8]) -> Result<()> {
+        let at = self.partition(number)?;
+        let end = offset.saturating_add(bytes.len() as u64);
+        ensure!(
+            end <= at.length,
+            "cannot write up to byte {end} of partition {number}, which has {} bytes",
+            at.length
+        );
+        // qemu-img copies whole sectors.
+        let first = offset - offset % SECTOR_BYTES;
+        let (start, length) = (at.start + first, end.next_multiple_of(SECTOR_BYTES) - first);
+        let piece = self.take(start, length, "sectors")?;
+        let file = fs::File::options().write(true).open(&piece)?;
+        file.write_all_at(bytes, offset - first)?;
+        self.write(&piece, start, length)?;
+        Ok(fs::remove_file(piece)?)
+    }
+
+    fn partition(&self, number: u32) -> Result<Partition> {
+        let found = self.partitions()?.into_iter().find(|one| one.number == number);
+        found.with_context(|| format!("{} has no partition {number}", self.file.display()))
+    }
+
+    /// Copies a file onto a piece of the card.
+    fn write(&self, file: &Path, start: u64, length: u64) -> Result<()> {
         // `-n`: into the card as it is, and no new one.
         run(Command::new("qemu-img")
             .args(["convert", "-q", "-n", "-f", "raw"])
-            .arg(&fat.file)
-            .args(["--target-image-opts", &self.window(at.start, at.length)]))
+            .arg(file)
+            .args(["--target-image-opts", &self.window(start, length)]))
         .ok()
         .map(drop)
     }

@@ -5,7 +5,10 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::Stdio,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -57,6 +60,7 @@ impl Machine {
             dir: dir.to_owned(),
             network: lan.plug()?,
             mac: mac.to_string(),
+            is_plugged: AtomicBool::new(true),
         };
         Ok(Machine {
             console: RefCell::new(Console::new(&parts.console())),
@@ -145,16 +149,14 @@ impl Machine {
         life.end().map(drop)
     }
 
-    /// Pulls the network cable, or plugs it in.
+    /// Pulls the network cable, or plugs it in, whether the machine is on or off. The cable stays so over restarts and power cuts. A Pi 3
+    /// only loses its traffic, as QEMU's USB adapter always reports a carrier.
     ///
     /// # Errors
-    /// When the machine isn't running.
+    /// When QEMU doesn't take the order.
     pub fn plug_cable(&self, plugged: bool) -> Result<()> {
-        let life = self
-            .life
-            .as_ref()
-            .with_context(|| format!("{} is off", self.name()))?;
-        life.order(&json!({ "execute": "set_link", "arguments": { "name": "lan", "up": plugged } }))
+        self.parts.is_plugged.store(plugged, Ordering::SeqCst);
+        self.life.as_ref().map_or(Ok(()), |life| life.set_link(plugged))
     }
 
     /// Lets the machine run for so long: for a power cut at a moment that nothing marks.

@@ -10,16 +10,19 @@
 
 use std::{
     fs,
-    io::{BufRead, BufReader, Write},
+    io::{BufRead, BufReader, ErrorKind, Write},
     path::PathBuf,
     process::{Child, ChildStdin, Stdio},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     thread::{self, JoinHandle},
 };
 
 use anyhow::{Context, Result, bail};
 use lab::{Name, join_lab, typed};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
     card::{Card, Fat},
@@ -42,6 +45,8 @@ pub(super) struct Parts {
     pub dir: PathBuf,
     pub network: String,
     pub mac: String,
+    /// True if the network cable is plugged in.
+    pub is_plugged: AtomicBool,
 }
 
 impl Parts {
@@ -121,6 +126,19 @@ impl Life {
         writeln!(orders, "{order}").context("QEMU takes no orders")
     }
 
+    /// Tells a running QEMU the cable's state. The next QEMU reads it from [`Parts::is_plugged`].
+    pub fn set_link(&self, plugged: bool) -> Result<()> {
+        let mut state = self.shared.state();
+        let Some((_, orders)) = &mut state.now else {
+            return Ok(());
+        };
+        match writeln!(orders, "{}", link_order(plugged)) {
+            // QEMU has just ended for a restart.
+            Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
+            written => written.context("QEMU takes no orders"),
+        }
+    }
+
     /// Cuts the power, in this moment, and waits until QEMU is gone.
     pub fn cut(self) -> Result<Ended> {
         {
@@ -195,8 +213,15 @@ fn run_once(parts: &Parts, boot: &Boot, choice: Choice, shared: &Shared) -> Resu
         }
         let answers = qemu.stdout.take().context("QEMU without answers")?;
         let mut orders = qemu.stdin.take().context("QEMU without orders")?;
-        // If it is dead already, its answers end and its log says why.
-        let _ = writeln!(orders, r#"{{"execute":"qmp_capabilities"}}"#);
+        // QEMU starts paused, so that the guest never sees a cable that isn't there.
+        for order in [
+            json!({ "execute": "qmp_capabilities" }),
+            link_order(parts.is_plugged.load(Ordering::SeqCst)),
+            json!({ "execute": "cont" }),
+        ] {
+            // If it is dead already, its answers end and its log says why.
+            let _ = writeln!(orders, "{order}");
+        }
         state.now = Some((qemu, orders));
         state.boots.push(choice);
         answers
@@ -217,6 +242,10 @@ fn run_once(parts: &Parts, boot: &Boot, choice: Choice, shared: &Shared) -> Resu
     reason
         .map(Some)
         .with_context(|| format!("QEMU ended by itself: see {}", dir.join("qemu.log").display()))
+}
+
+fn link_order(plugged: bool) -> Value {
+    json!({ "execute": "set_link", "arguments": { "name": "lan", "up": plugged } })
 }
 
 /// The reason for QEMU's end in one line of its answers; none if the line is about something else.

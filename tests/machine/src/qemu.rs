@@ -132,6 +132,8 @@ impl Boot {
 
     fn arguments(&self) -> Vec<OsString> {
         let mut words = self.hardware.machine();
+        // Paused until the order `cont`.
+        words.push("-S".into());
         let mut add = |pair: [&OsStr; 2]| words.extend(pair.map(OsStr::to_owned));
         let file = |before: &str, path: &Path, after: &str| {
             let mut text = OsString::from(before);
