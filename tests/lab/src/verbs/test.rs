@@ -5,6 +5,7 @@
 
 pub(super) mod aside;
 mod compile;
+mod matrix;
 mod nextest;
 mod outcome;
 mod parts;
@@ -51,6 +52,12 @@ pub struct Test {
     /// Run nothing, and name the parts that the changes since this commit call for
     #[arg(long, value_name = "COMMIT", group = "choice")]
     since: Option<String>,
+    /// Run nothing, and print all parts as JSON, divided among the jobs of the nightly run
+    #[arg(long, group = "choice")]
+    matrix: bool,
+    /// Fail if a test is skipped and does not pass in the part vm, as --all does
+    #[arg(long, conflicts_with_all = ["since", "matrix"])]
+    no_skips: bool,
 }
 
 /// The option of cargo for the programs that `cargo test` runs.
@@ -69,6 +76,10 @@ impl Test {
         if let Some(commit) = &self.since {
             return name_parts_for_changes(commit);
         }
+        if self.matrix {
+            println!("{}", serde_json::to_string(&matrix::jobs())?);
+            return Ok(());
+        }
         let chosen = match (self.all, self.only.is_empty()) {
             (true, _) => parts::all().collect(),
             (false, true) => FIRST_TIER.to_vec(),
@@ -84,7 +95,7 @@ impl Test {
             run_part(part, clusters.as_ref(), &report, &runner);
             runner.retry_timeouts();
         }
-        if self.all {
+        if self.all || self.no_skips {
             report.fail_skipped();
         }
         report.end()

@@ -5,6 +5,8 @@
 pub struct Part {
     pub name: &'static str,
     pub covers: &'static str,
+    /// Its time on two cores, without the parts that it needs. The nightly run is divided by it.
+    pub minutes: u32,
     /// Earlier parts that make what this part runs.
     pub needs: &'static [&'static Part],
     /// Beginnings of the paths whose changes call for a part of the second tier.
@@ -28,46 +30,53 @@ pub enum Work {
 const fn first_tier(
     name: &'static str,
     covers: &'static str,
+    minutes: u32,
     needs: &'static [&'static Part],
     work: Work,
 ) -> Part {
     Part {
         name,
         covers,
+        minutes,
         needs,
         paths: &[],
         work,
     }
 }
 
-pub const SETUP: Part = first_tier("setup", "Installs what is missing", &[], Work::BuiltIn);
+pub const SETUP: Part = first_tier("setup", "Installs what is missing", 1, &[], Work::BuiltIn);
 pub const BUILD: Part = first_tier(
     "build",
     "Compiles the daemon and the tests of clusters",
+    14,
     &[&SETUP],
     Work::BuiltIn,
 );
 pub const VERIFY: Part = first_tier(
     "verify",
     "Format, lints, workflows and imports",
+    30,
     &[],
     Work::BuiltIn,
 );
 pub const UNIT: Part = first_tier(
     "unit",
     "The tests of `cargo test`, and those that need root or tools",
+    6,
     &[&SETUP],
     Work::BuiltIn,
 );
 pub const E2E: Part = first_tier(
     "e2e",
     "Whole clusters and networks, the manual's commands, the stored state of every release",
+    23,
     &[&BUILD],
     Work::BuiltIn,
 );
 pub const CHAOS: Part = first_tier(
     "chaos",
     "Random faults, the same in each run",
+    4,
     &[&BUILD],
     Work::Clusters("test(=short_chaos)"),
 );
@@ -110,9 +119,31 @@ const OUTSIDE: &[&str] = &[
 ];
 const FAILOVER: &[&str] = &["tests/lab/src/verbs/failover"];
 
+pub const VM: Part = Part {
+    name: "vm",
+    covers: "DRBD, WireGuard, SCTP and FAT on Debian's kernel; a volume becomes replicated and fails over",
+    minutes: 6,
+    needs: &[&BUILD],
+    paths: &[
+        REPLICATION,
+        &[
+            "daemon/network",
+            "daemon/hardware/appliance",
+            "daemon/storage/disks",
+            "daemon/storage/volumes",
+        ],
+    ],
+    work: Work::OtherKernel(&[
+        "tests/vm/run all",
+        "tests/vm/run foreign-disks",
+        "tests/vm/run failover --program overwrite --from-local --only power --without-drain",
+    ]),
+};
+
 const IMAGE_BUILD: Part = Part {
     name: "image-build",
     covers: "The release daemon for aarch64 and an image with it, checked without starting it",
+    minutes: 16,
     needs: &[&SETUP],
     paths: &[SYSTEM, LIBRARIES, &["cross"]],
     work: Work::Commands(&[
@@ -123,6 +154,7 @@ const IMAGE_BUILD: Part = Part {
 const RELEASE_BUILD: Part = Part {
     name: "release-build",
     covers: "The files of a release, and the image of the last release",
+    minutes: 16,
     needs: &[&BUILD, &IMAGE_BUILD],
     paths: &[],
     work: Work::Commands(&[
@@ -131,10 +163,11 @@ const RELEASE_BUILD: Part = Part {
 };
 
 /// The parts that `--all` adds, in their order.
-pub const SECOND_TIER: [&Part; 32] = [
+pub const SECOND_TIER: [&Part; 34] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
+        minutes: 6,
         needs: &[&BUILD],
         paths: &[&["daemon/api", "daemon/engine", "tests/clients"]],
         work: Work::Clusters("package(bramble-clients) and not test(/^(manual|docker_releases)::/)"),
@@ -142,6 +175,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "e2e-lan",
         covers: "Clusters whose boards change their addresses, or are behind routers",
+        minutes: 1,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/network",
@@ -156,6 +190,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "e2e-outside",
         covers: "Names for the LAN, a tunnel, the sign-in before routes, dynamic DNS",
+        minutes: 2,
         needs: &[&BUILD],
         paths: &[
             OUTSIDE,
@@ -170,6 +205,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "e2e-guards",
         covers: "Hiccups, half-closed connections and hangs; the floating address without a manager; where secrets, keys and trust go",
+        minutes: 2,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/api/server/src/roles.rs",
@@ -187,6 +223,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "e2e-backups",
         covers: "Backups of busy apps at one moment, rehearsals, servers and second places, crashes during backups, the day after a fire",
+        minutes: 7,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/cli/src/backup",
@@ -205,6 +242,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "e2e-boards",
         covers: "Cards that are moved or copied, rolling updates of the system, the history, the doctor, alerts, an owner's tasks on the page, registries of other makers",
+        minutes: 5,
         needs: &[&BUILD],
         paths: &[
             UPDATES,
@@ -236,6 +274,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "e2e-page",
         covers: "The page's first minutes and bad days, large uploads, copies from exFAT and NTFS",
+        minutes: 4,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/web",
@@ -254,6 +293,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "stores",
         covers: "Discovery by Consul and ZooKeeper; the first tier has etcd",
+        minutes: 1,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/network/sources",
@@ -265,6 +305,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "apps",
         covers: "Ready apps with their real programs; failed updates of Gitea and PostgreSQL are undone",
+        minutes: 6,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/apps",
@@ -281,6 +322,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "upgrade",
         covers: "Clusters of the last release get today's daemon board by board, and those of the release before it all at once",
+        minutes: 9,
         needs: &[&BUILD],
         paths: &[
             STORE,
@@ -297,6 +339,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "chaos-long",
         covers: "Other random faults, for longer",
+        minutes: 11,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/cluster",
@@ -306,28 +349,11 @@ pub const SECOND_TIER: [&Part; 32] = [
         ]],
         work: Work::Commands(&["cargo lab chaos --minutes 10 --seed 7"]),
     },
-    &Part {
-        name: "vm",
-        covers: "DRBD, WireGuard, SCTP and FAT on Debian's kernel; a volume becomes replicated and fails over",
-        needs: &[&BUILD],
-        paths: &[
-            REPLICATION,
-            &[
-                "daemon/network",
-                "daemon/hardware/appliance",
-                "daemon/storage/disks",
-                "daemon/storage/volumes",
-            ],
-        ],
-        work: Work::OtherKernel(&[
-            "tests/vm/run all",
-            "tests/vm/run foreign-disks",
-            "tests/vm/run failover --program overwrite --from-local --only power --without-drain",
-        ]),
-    },
+    &VM,
     &Part {
         name: "vm-vpn",
         covers: "A device with wg-quick behind another router",
+        minutes: 20,
         needs: &[&BUILD],
         paths: &[
             OUTSIDE,
@@ -341,6 +367,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "vm-disks",
         covers: "USB disks that are pulled; two boards with a replicated volume",
+        minutes: 6,
         needs: &[&BUILD],
         paths: &[
             REPLICATION,
@@ -356,6 +383,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "failover",
         covers: "Every fault under a program that writes to a replicated volume",
+        minutes: 16,
         needs: &[&BUILD],
         paths: &[REPLICATION, FAILOVER],
         work: Work::OtherKernel(&["tests/vm/run failover"]),
@@ -363,6 +391,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "failover-data",
         covers: "PostgreSQL fails over; all boards lose power; both copies are lost and restored",
+        minutes: 9,
         needs: &[&BUILD],
         paths: &[
             REPLICATION,
@@ -381,6 +410,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "failover-app",
         covers: "Gitea with PostgreSQL is protected, and outlives a power cut",
+        minutes: 22,
         needs: &[&BUILD],
         paths: &[
             REPLICATION,
@@ -391,6 +421,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "failover-moves",
         covers: "Copies go to a third board, across a router with a small MTU",
+        minutes: 6,
         needs: &[&BUILD],
         paths: &[REPLICATION, FAILOVER],
         work: Work::OtherKernel(&[
@@ -400,6 +431,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "cross",
         covers: "The tests that depend on the processor or the C library, as aarch64 programs",
+        minutes: 2,
         needs: &[&SETUP],
         paths: &[
             LIBRARIES,
@@ -418,6 +450,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "image",
         covers: "The image in QEMU: a Pi 3, a board's shell; the bases raspberrypi and raspios",
+        minutes: 13,
         needs: &[&IMAGE_BUILD],
         paths: &[SYSTEM],
         work: Work::Commands(&[
@@ -429,6 +462,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "image-small",
         covers: "A machine of 512 MB: a backup, a container that takes all memory, name servers, an idle card",
+        minutes: 13,
         needs: &[&IMAGE_BUILD],
         paths: &[
             SYSTEM,
@@ -442,6 +476,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "image-home",
         covers: "Two machines with an app, a USB disk and a backup; an update whose leader loses power; a rollback",
+        minutes: 28,
         needs: &[&BUILD, &IMAGE_BUILD],
         paths: &[SYSTEM, UPDATES],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only home"]),
@@ -449,13 +484,31 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "image-imager",
         covers: "Four machines with cards of Raspberry Pi Imager",
+        minutes: 8,
         needs: &[&IMAGE_BUILD],
         paths: &[SYSTEM],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only imager"]),
     },
     &Part {
+        name: "image-status",
+        covers: "A card tells why its board does not start, or has no network",
+        minutes: 15,
+        needs: &[&IMAGE_BUILD],
+        paths: &[SYSTEM],
+        work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only status"]),
+    },
+    &Part {
+        name: "image-wifi",
+        covers: "Wi-Fi with simulated radios: WPA2, mixed mode, a hashed key, a wrong password, a late access point",
+        minutes: 10,
+        needs: &[&IMAGE_BUILD],
+        paths: &[SYSTEM],
+        work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only wifi"]),
+    },
+    &Part {
         name: "image-update",
         covers: "System updates from a file and a URL, a broken version, old EEPROMs",
+        minutes: 18,
         needs: &[&BUILD, &IMAGE_BUILD],
         paths: &[SYSTEM, UPDATES],
         work: Work::Commands(&[
@@ -465,6 +518,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "image-cuts",
         covers: "Power cuts during boots, and while an update is written",
+        minutes: 25,
         needs: &[&BUILD, &IMAGE_BUILD],
         paths: &[SYSTEM, UPDATES, &["daemon/atomicfile", "daemon/cluster/store"]],
         work: Work::Commands(&[
@@ -474,6 +528,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "image-trial",
         covers: "Power cuts during an update's trial",
+        minutes: 10,
         needs: &[&BUILD, &IMAGE_BUILD],
         paths: &[SYSTEM, UPDATES],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only trial-cuts"]),
@@ -481,6 +536,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "image-rolling",
         covers: "Three machines are updated one by one, and keep their quorum",
+        minutes: 16,
         needs: &[&BUILD, &IMAGE_BUILD],
         paths: &[SYSTEM, UPDATES],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only rolling"]),
@@ -489,6 +545,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "release",
         covers: "Those files boot, form a cluster, are installed over the last release and rolled back",
+        minutes: 14,
         needs: &[&RELEASE_BUILD],
         paths: &[
             SYSTEM,
@@ -501,6 +558,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "fuzz",
         covers: "Every parser of outside input under libFuzzer",
+        minutes: 11,
         needs: &[],
         paths: &[&[
             "tests/fuzz",
@@ -517,6 +575,7 @@ pub const SECOND_TIER: [&Part; 32] = [
     &Part {
         name: "install",
         covers: "`cargo install` with the newest dependencies, and a service on that daemon",
+        minutes: 8,
         needs: &[&SETUP],
         paths: &[LIBRARIES],
         work: Work::Commands(&["cargo lab install"]),
@@ -571,6 +630,8 @@ mod tests {
         assert_eq!(called("daemon/clients/apps/ready/immich.yaml"), ["apps"]);
         assert!(called("daemon/storage/drbd/src/lib.rs").contains(&"failover"));
         assert!(called("image/initramfs/init").contains(&"image-cuts"));
+        assert!(called("daemon/hardware/card/src/files.rs").contains(&"image-wifi"));
+        assert!(called("tests/lab/src/verbs/image/status.rs").contains(&"image-status"));
         assert_eq!(called("image/README.md"), [""; 0]);
         assert_eq!(
             called("daemon/clients/web/src/app.rs"),
@@ -600,14 +661,14 @@ mod tests {
     }
 
     #[test]
-    fn the_readme_lists_every_part() {
+    fn the_readme_lists_every_part_with_its_minutes() {
         let readme = include_str!("../../../README.md");
         for part in all() {
-            assert!(
-                readme.contains(&format!("\n| `{}` |", part.name)),
-                "{}",
-                part.name
-            );
+            let start = format!("| `{}` |", part.name);
+            let row = readme.lines().find(|line| line.starts_with(&start));
+            let cell = row.and_then(|row| row.rsplit('|').nth(1)).unwrap_or_default();
+            let numbers = cell.split([' ', ',']).filter_map(|word| word.parse::<u32>().ok());
+            assert_eq!(numbers.sum::<u32>(), part.minutes, "{}", part.name);
         }
     }
 }
