@@ -20,3 +20,4 @@ jobs:
     with:
       command: cargo lab test
       minutes: 90
+      cache: save

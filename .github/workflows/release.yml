@@ -1,19 +1,38 @@
 # Builds a release when its tag is pushed, tries its files in QEMU, and publishes them.
+# A manual run on a branch is a rehearsal: it has a throwaway key and no environment, and publishes nothing.
 # image/README.md#releases has the steps before and after.
 #
 # The jobs are separate so that the libraries' build scripts never see the signing key, and only gh may write to the repository.
+# Only rehearsals use caches: any job on main can write a cache, and what it wrote would be signed.
 name: release
 
 on:
   push:
     tags: ["v[0-9]*"]
-  # weekly.yml starts it for its own tags, as a workflow's push starts no other workflow.
+  # For rehearsals. weekly.yml also starts it for its own tags, as a workflow's push starts no other workflow.
   workflow_dispatch:
 
 permissions: {}
 
 jobs:
+  # It compiles nothing and needs no container, so a wrong key or tag is reported at once.
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    environment: ${{ github.ref_type == 'tag' && 'release' || '' }}
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - env:
+          RELEASE_KEY: ${{ github.ref_type == 'tag' && secrets.RELEASE_KEY || '' }}
+          IS_PRIVATE: ${{ github.event.repository.private }}
+        run: .github/scripts/build-release --check
+
   daemon:
+    needs: check
     runs-on: ubuntu-24.04
     # cross/setup and image/build need Debian 12.
     container: rust:1-bookworm
@@ -24,6 +43,10 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - if: github.ref_type == 'branch'
+        uses: Swatinem/rust-cache@v2
+        with:
+          workspaces: . -> target/cross/build
       - run: cross/build
       - uses: actions/upload-artifact@v6
         with:
@@ -32,6 +55,7 @@ jobs:
           if-no-files-found: error
 
   amd64:
+    needs: check
     runs-on: ubuntu-24.04
     # The package needs the C library that it is built with, or a newer one: Debian 12's.
     container: rust:1-bookworm
@@ -43,6 +67,8 @@ jobs:
         with:
           persist-credentials: false
       - run: apt-get update && apt-get install --yes protobuf-compiler libprotobuf-dev
+      - if: github.ref_type == 'branch'
+        uses: Swatinem/rust-cache@v2
       - run: cargo build --release --locked --package bramble
       - uses: actions/upload-artifact@v6
         with:
@@ -55,9 +81,11 @@ jobs:
     runs-on: ubuntu-24.04
     container: rust:1-bookworm
     timeout-minutes: 60
-    environment: release
+    environment: ${{ github.ref_type == 'tag' && 'release' || '' }}
     permissions:
       contents: read
+    outputs:
+      artifact: ${{ steps.upload.outputs.artifact-id }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -73,35 +101,56 @@ jobs:
       - run: image/build --install-tools
       - name: Run image/release
         env:
-          RELEASE_KEY: ${{ secrets.RELEASE_KEY }}
+          RELEASE_KEY: ${{ github.ref_type == 'tag' && secrets.RELEASE_KEY || '' }}
         run: |
           # The checkout belongs to the runner's user, not to the container's.
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          (umask 077 && printf %s "$RELEASE_KEY" >"$RUNNER_TEMP/release.key")
-          unset RELEASE_KEY
-          image/release --tag "$GITHUB_REF_NAME" --key "$RUNNER_TEMP/release.key" --daemon target/daemon/bramble --amd64 target/amd64/bramble \
-            --releases "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/latest/download/bramble.raucb" \
-            --publish "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME" --output target/files
-      - uses: actions/upload-artifact@v6
+          exec .github/scripts/build-release --daemon target/daemon/bramble --amd64 target/amd64/bramble --output target/files
+      # A release that fails image/test may contain a secret, so only a rehearsal's files are kept then.
+      - id: upload
+        if: success() || (failure() && github.ref_type == 'branch')
+        uses: actions/upload-artifact@v6
         with:
           name: files
           path: target/files
+          overwrite: true
           compression-level: 0
           if-no-files-found: error
+      - if: ${{ !cancelled() && github.ref_type == 'branch' }}
+        uses: actions/upload-artifact@v6
+        with:
+          name: build-logs-${{ github.run_attempt }}
+          path: target/image.release*/build.log
 
-  # Adds the image of the latest published release, if there is one.
+  # Adds the image of the latest published release, if there is one, and compares the kernels.
   last:
     needs: files
+    if: ${{ !cancelled() && needs.files.outputs.artifact != '' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
       contents: read
+    outputs:
+      prerelease-reason: ${{ steps.prerelease.outputs.reason }}
     steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
       - uses: actions/download-artifact@v7
         with:
-          name: files
+          artifact-ids: ${{ needs.files.outputs.artifact }}
           path: to-try/files
-      - env:
+      - id: prerelease
+        if: github.ref_type == 'tag'
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          reason=$(.github/scripts/prerelease-reason "$GITHUB_REF_NAME" to-try/files/*.packages.txt)
+          echo "reason=$reason" >>"$GITHUB_OUTPUT"
+      # A published image refuses a rehearsal's bundle. Without an image, `cargo lab release` builds one that accepts it.
+      - if: github.ref_type == 'tag'
+        env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
         run: |
@@ -114,19 +163,25 @@ jobs:
           name: to-try
           path: to-try
           compression-level: 0
+          overwrite: true
+          retention-days: 7
 
   try:
     needs: last
+    if: ${{ !cancelled() && needs.last.result == 'success' }}
     uses: ./.github/workflows/lab.yml
     permissions:
       contents: read
     with:
       artifact: to-try
       command: cargo lab release target/to-try/files $(find target/to-try -name last.img.xz -printf '--last %p')
-      minutes: 90
+      minutes: 240
+      cache: ${{ github.ref_type == 'branch' && 'restore' || 'none' }}
+      keep-logs: true
 
   publish:
-    needs: try
+    needs: [files, last, try]
+    if: github.ref_type == 'tag'
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -134,13 +189,15 @@ jobs:
     steps:
       - uses: actions/download-artifact@v7
         with:
-          name: files
+          # By its ID, as any later job could replace an artifact of that name.
+          artifact-ids: ${{ needs.files.outputs.artifact }}
           path: files
       - name: Create the release
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
-          PRERELEASE: ${{ contains(github.ref_name, '-') }}
+          PRERELEASE: ${{ needs.last.outputs.prerelease-reason != '' }}
+          NOTES: ${{ needs.last.outputs.prerelease-reason }}
         run: |
           gh release create "$GITHUB_REF_NAME" files/* --verify-tag --prerelease="$PRERELEASE" \
-            --title "Bramble ${GITHUB_REF_NAME#v}" --generate-notes
+            --title "Bramble ${GITHUB_REF_NAME#v}" --notes "$NOTES" --generate-notes

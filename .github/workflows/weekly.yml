@@ -18,6 +18,11 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: Swatinem/rust-cache@v2
+        with:
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+          # One app that fails is no reason to compile everything again.
+          cache-on-failure: true
       - run: tests/ready-apps/on-runner
       - if: failure()
         uses: actions/upload-artifact@v6
@@ -34,6 +39,8 @@ jobs:
         cross/build && image/build --base raspberrypi --version weekly --compress none --install-tools && image/test &&
         cargo lab image --only raspi3b
       minutes: 120
+      cross: true
+      keep-logs: true
 
   latest:
     runs-on: ubuntu-24.04
@@ -41,16 +48,23 @@ jobs:
     permissions:
       contents: read
     outputs:
-      tag: ${{ steps.fetch.outputs.tag }}
+      tag: ${{ steps.plan.outputs.last }}
+      next: ${{ steps.plan.outputs.next }}
     steps:
-      - id: fetch
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - id: plan
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
-        run: |
-          tag=$(gh release list --json tagName,isLatest --jq '.[] | select(.isLatest).tagName')
-          echo "tag=$tag" >>"$GITHUB_OUTPUT"
-          [ -z "$tag" ] || gh release download "$tag" --pattern '*.packages.txt' --pattern '*-aarch64' --dir latest
+        run: .github/scripts/weekly-plan >>"$GITHUB_OUTPUT"
+      - if: steps.plan.outputs.last != ''
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+          TAG: ${{ steps.plan.outputs.last }}
+        run: gh release download "$TAG" --pattern '*.packages.txt' --pattern '*-aarch64' --dir latest
       - uses: actions/upload-artifact@v6
         with:
           name: latest
@@ -81,7 +95,8 @@ jobs:
           image/build --base raspberrypi --version today --compress none --install-tools --daemon target/latest/*-aarch64
           diff target/latest/*.packages.txt target/image/work/packages.txt || echo changed=true >>"$GITHUB_OUTPUT"
 
-  # The same commit under the tag vVERSION.DATE. release.yml tries its files before it publishes them.
+  # The same commit under the tag vVERSION.DATE. release.yml tries its files before it publishes them, as a pre-release if the
+  # kernel series has changed.
   rebuild:
     needs: [latest, packages]
     if: needs.packages.outputs.changed == 'true'
@@ -95,8 +110,8 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
           LATEST: ${{ needs.latest.outputs.tag }}
+          NEXT: ${{ needs.latest.outputs.next }}
         run: |
-          tag=$(cut -d . -f 1-3 <<<"$LATEST").$(date --utc +%Y%m%d)
           commit=$(gh api "repos/$GH_REPO/commits/$LATEST" --jq .sha)
-          gh api "repos/$GH_REPO/git/refs" --raw-field "ref=refs/tags/$tag" --raw-field "sha=$commit"
-          gh workflow run release.yml --ref "$tag"
+          gh api "repos/$GH_REPO/git/refs" --raw-field "ref=refs/tags/$NEXT" --raw-field "sha=$commit"
+          gh workflow run release.yml --ref "$NEXT"

@@ -1,4 +1,4 @@
-"""What image/release refuses, and what it collects of a build. Each test has a small repository of its own."""
+"""What image/release refuses and collects, and what the workflows' scripts decide. Each test has its own repository, or a stand-in for gh."""
 
 import hashlib
 import json
@@ -22,8 +22,19 @@ install -D "$daemon" "$work/tree/usr/bin/bramble"
 install -D "$cert" "$work/tree/etc/bramble/update.pem"
 install -D /dev/null "$work/tree/usr/lib/systemd/system/bramble.service"
 echo card | tee "$work/packages.txt" "$output/$name.img" ${bundle:+"$output/$name.raucb"} "$output/build.log"
+echo "$key $pi_mirror $releases" >"$output/options"
 (compress_card)
 publish_card
+"""
+# The three queries of .github/scripts. Any other one fails.
+GH = """#!/bin/sh
+[ -z "$OFFLINE" ] || exit 1
+case $* in
+"release list --exclude-drafts "*"select(.isLatest).tagName") echo "$LATEST" ;;
+"release list --exclude-drafts "*".[].tagName") printf '%s\\n' $TAGS ;;
+"release download --pattern *.packages.txt --output -") echo "$PACKAGES" ;;
+*) exit 2 ;;
+esac
 """
 
 
@@ -35,6 +46,7 @@ class Release(unittest.TestCase):
         self.clone = self.place / "clone"
         for name in ("lib", "debian", "files/usr/lib"):
             shutil.copytree(REPOSITORY / "image" / name, self.clone / "image" / name)
+        shutil.copytree(REPOSITORY / ".github/scripts", self.clone / ".github/scripts")
         for name, machine in {"daemon": 183, "amd64": 62}.items():
             (self.place / name).write_bytes(b"\x7fELF" + bytes(14) + bytes([machine, 0]) + b"1.2.0 (node protocol 2)")
         for name in ("release", "package", "bramble.svg"):
@@ -65,6 +77,13 @@ class Release(unittest.TestCase):
         """Runs image/release with valid options, followed by the changed ones."""
         return self.call(["image/release", "--tag", "v1.2.0", "--publish", URL, "--key", "../release.key", "--daemon", "../daemon", "--amd64", "../amd64", *changed],
                          **variables)
+
+    def workflow(self, ref, *options, **variables):
+        """Runs the release workflow's script for a ref, such as "tag v1.2.0"."""
+        kind, name = ref.split()
+        github = {"GITHUB_REF_TYPE": kind, "GITHUB_REF_NAME": name, "GITHUB_SERVER_URL": "https://example.org", "GITHUB_REPOSITORY": "me/bramble",
+                  "RUNNER_TEMP": str(self.place), "TMPDIR": str(self.place)}
+        return self.call([".github/scripts/build-release", *options], **github, **variables)
 
     def assert_refused(self, reason, *changed):
         """In one line, and before anything is built."""
@@ -113,6 +132,50 @@ class Release(unittest.TestCase):
         self.shell("cmp target/keys/update.pem target/publish/trial/update.pem")
         self.assertIn("--trial takes no --tag", self.release("--trial").stderr)
 
+    def test_a_rehearsal_has_the_real_archive_and_a_throwaway_key_and_survives_failed_checks(self):
+        """The run still fails, but its images can be started."""
+        self.shell("git tag --delete v1.2.0 && git rm image/release.pem")
+        done = self.workflow("branch v1.2.0", "--daemon", "../daemon", "--amd64", "../amd64", BAD_IMAGE="yes")
+        self.assertEqual((done.returncode, done.stderr.count("failed a check")), (1, 2), done.stderr)
+        self.shell("cd target/publish/rehearsal && sha256sum --check SHA256SUMS && test -s bramble-1.2.0-rehearsal.img.xz")
+        key, archive, _ = (self.clone / "target/image.release/options").read_text().rsplit(" ", 2)
+        self.assertIn("raspberrypi", archive)
+        self.assertFalse(pathlib.Path(key).parent.exists())
+        self.assertFalse((self.clone / "target/keys").exists())
+
+    def test_a_rehearsal_replaces_the_last_one_but_no_other_folder(self):
+        """Nor does it accept the releases' key."""
+        self.shell("mkdir -p target/publish/rehearsal && touch target/publish/rehearsal/old")
+        self.shell("image/release --rehearse --check && test -e target/publish/rehearsal/old")
+        self.shell("image/release --rehearse --daemon ../daemon --amd64 ../amd64 && test ! -e target/publish/rehearsal/old")
+        for options, reason in {"--output image": "is not an empty folder", "--key ../release.key": "--rehearse takes no", "--trial": "--trial takes no"}.items():
+            self.assertIn(reason, self.call(["image/release", "--rehearse", *options.split()]).stderr)
+
+    def test_the_workflow_checks_the_key_without_building(self):
+        """The job `check` has no daemon and none of the image's tools."""
+        self.key_pair("../other.key", "../other.pem")
+        for key, code, text in (("", 1, "no secret RELEASE_KEY"), ((self.place / "other.key").read_text(), 1, "is not the key of"),
+                                ((self.place / "release.key").read_text(), 0, "release 1.2.0 can be built")):
+            done = self.workflow("tag v1.2.0", "--check", RELEASE_KEY=key)
+            self.assertEqual(done.returncode, code, done.stderr)
+            self.assertIn(text, done.stdout + done.stderr)
+            self.assertFalse((self.place / "RELEASE_KEY").exists() or (self.clone / "target").exists())
+
+    def test_the_workflow_warns_of_a_private_repository(self):
+        """Its files can still be downloaded by hand, so the run continues."""
+        for private in ("true", "false"):
+            done = self.workflow("branch main", "--check", IS_PRIVATE=private)
+            self.assertEqual((done.returncode, "::warning::me/bramble is private" in done.stdout), (0, private == "true"))
+
+    def test_the_workflow_gives_its_repositorys_urls_and_hides_the_secret_from_the_build(self):
+        """A fork's boards must ask the fork for releases."""
+        self.shell("""echo '[ -z "$RELEASE_KEY" ]' >>image/test && git commit -am second && git tag --force v1.2.0""")
+        done = self.workflow("tag v1.2.0", "--daemon", "../daemon", "--amd64", "../amd64", RELEASE_KEY=(self.place / "release.key").read_text())
+        self.assertEqual(done.returncode, 0, done.stderr)
+        releases = "https://example.org/me/bramble/releases"
+        self.assertIn(f"{releases}/download/v1.2.0/bramble-1.2.0.img.xz", (self.clone / "target/publish/v1.2.0/bramble.rpi-imager-manifest").read_text())
+        self.assertIn(f"{releases}/latest/download/bramble.raucb", (self.clone / "target/image.release/options").read_text())
+
     def test_an_image_that_fails_its_checks_is_not_collected(self):
         """image/test looks for secrets, among other things."""
         self.assertIn("failed a check", self.release(BAD_IMAGE="yes").stderr)
@@ -157,3 +220,50 @@ class Release(unittest.TestCase):
         self.assert_refused("must be an address", "--publish", "example.org")
         self.assert_refused("--key needs a value", "--key")
         self.assert_refused("unknown option --version", "--version", "1")
+
+
+class Rebuilds(unittest.TestCase):
+    """The scripts that decide on the weekly rebuild."""
+
+    def setUp(self):
+        self.place = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="bramble rebuilds ")))
+        (self.place / "gh").write_text(GH)
+        (self.place / "gh").chmod(0o755)
+
+    def script(self, name, *arguments, **variables):
+        """Runs a script of .github/scripts, which finds only the stand-in for gh."""
+        return subprocess.run([REPOSITORY / ".github/scripts" / name, *arguments], env={"PATH": f"{self.place}:{os.environ['PATH']}"} | variables,
+                              capture_output=True, text=True, check=False)
+
+    def reason(self, tag, kernel, **variables):
+        """Asks about a tag with that kernel, while the latest release has 6.12.47."""
+        packages = "linux-base 4.12 -\nlinux-image-6.12.47+rpt-rpi-v8 1:6.12.47-1+rpt1 -\nlinux-image-rpi-v8 {} -\n"
+        (self.place / "packages.txt").write_text(packages.format(kernel))
+        return self.script("prerelease-reason", tag, self.place / "packages.txt", PACKAGES=packages.format("1:6.12.47-1+rpt1"), **variables)
+
+    def test_only_a_preview_or_a_rebuild_with_another_kernel_series_is_a_prerelease(self):
+        """A maintainer who tags a release has chosen its kernel."""
+        for tag, kernel, reason in (("v1.2.0.20270104", "1:6.12.62-1+rpt1", "^$"), ("v1.2.0.20270104", "1:6.18.34-1+rpt1", "from 6.12 to 6.18"),
+                                    ("v1.2.0.1", "6.1.21-1", "from 6.12 to 6.1\\."), ("v1.3.0", "1:6.18.34-1+rpt1", "^$"), ("v1.3.0-rc.1", "1:6.12.47-1", "preview")):
+            done = self.reason(tag, kernel)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertRegex(done.stdout, reason)
+
+    def test_an_unknown_kernel_or_an_unreachable_server_stops_the_rebuild(self):
+        """An empty answer would publish it to all boards, or skip the week unnoticed."""
+        done = self.reason("v1.2.0.20270104", "")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("the packages of v1.2.0.20270104 lack linux-image-rpi-v8", done.stderr)
+        self.assertEqual(self.reason("v1.2.0.20270104", "1:6.12.62-1", OFFLINE="yes").returncode, 1)
+        self.assertEqual(self.script("weekly-plan", OFFLINE="yes").returncode, 1)
+
+    def test_todays_packages_are_compared_with_the_newest_build_of_the_latest_version(self):
+        """Also if that build is a pre-release, of which the run then warns."""
+        others = "v1.3.0-rc.1 v1.2.10.20270301 v1.1.0.20270201 v1.2.1"
+        for latest, rebuilds, last in (("v1.2.1", "", "v1.2.1"), ("v1.2.1", "v1.2.1.20270111 v1.2.1.20270104", "v1.2.1.20270111"),
+                                       ("v1.2.1.20270111", "v1.2.1.20270111 v1.2.1.9", "v1.2.1.20270111")):
+            done = self.script("weekly-plan", LATEST=latest, TAGS=f"{rebuilds} {others}")
+            self.assertRegex(done.stdout, rf"^last={last}\nnext=v1\.2\.1\.\d{{8}}\n$")
+            self.assertEqual("::warning::" in done.stderr, last != latest)
+        done = self.script("weekly-plan", TAGS="v1.0.0-rc.1")
+        self.assertEqual((done.returncode, done.stdout), (0, ""))
