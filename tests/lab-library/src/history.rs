@@ -92,15 +92,14 @@ pub fn image_of(revision: &str, run: impl Fn(&mut Command) -> Result<()>) -> Res
     }
     let script = "cross/build --debug && image/build --base debian --version \"$0\" --compress none \
                   --daemon target/cross/build/aarch64-unknown-linux-gnu/debug/bramble";
+    // A hash of digits alone would count as a later version than any release's, and the update would be refused as a downgrade.
+    let version = format!("commit-{}", &commit[..8]);
     let mut build = building("sh");
-    build.args(["-c", script, &commit[..8]]).current_dir(&source);
+    build.args(["-c", script, &version]).current_dir(&source);
     run(build
         .env("CARGO_INCREMENTAL", "0")
         .env("CARGO_PROFILE_DEV_DEBUG", "0"))?;
-    fs::rename(
-        source.join(format!("target/image/bramble-{}.img", &commit[..8])),
-        &image,
-    )?;
+    fs::rename(source.join(format!("target/image/bramble-{version}.img")), &image)?;
     fs::remove_dir_all(source)?;
     Ok(image)
 }
