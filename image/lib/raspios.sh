@@ -49,7 +49,8 @@ raspios_boot() {
     rm -f "$work"/boot/{start,fixup}*{_x,_db,4x,4db}.* "$work"/boot/{user-data,meta-data,network-config}
     # Boards of 32 bits.
     rm -f "$work"/boot/bcm270[89]-*.dtb
-    printf 'kernel=kernel8.img\ndtoverlay=vc4-kms-v3d\n' >"$work/config.kernel"
+    drop_upstream_trees
+    raspberrypi_config
 }
 
 # Debian 12 has no docker-cli, nor a kernel that can read our root.
