@@ -30,7 +30,7 @@ try_out_keys() {
     [[ -s $keys/update.key && -s $keys/update.pem ]] && return
     mkdir -p "$keys"
     chmod 700 "$keys"
-    # Valid for a century, so that a board without a clock accepts it.
+    # Valid for a century, as a board's certificate is only replaced by an update that it has signed.
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj '/CN=bramble updates (for trying out)' \
         -set_serial 1 -days 36500 -addext 'extendedKeyUsage=emailProtection' \
         -keyout "$keys/update.key.new" -out "$keys/update.pem"
