@@ -52,6 +52,16 @@ impl Console {
         Ok(Some(rest))
     }
 
+    /// Goes past the whole lines that the log has by now, and returns them.
+    ///
+    /// # Errors
+    /// When the log can't be read.
+    pub fn lines(&mut self) -> Result<String> {
+        self.read_on()?;
+        let end = self.ahead.rfind('\n').map_or(0, |at| at + 1);
+        Ok(self.ahead.drain(..end).collect())
+    }
+
     /// Goes to the log's end: what was written until now doesn't count any more.
     ///
     /// # Errors

@@ -13,6 +13,7 @@ mod console;
 pub mod firmware;
 mod lan;
 mod machine;
+mod pi3;
 mod player;
 mod qemu;
 mod registry;

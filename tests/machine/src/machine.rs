@@ -21,8 +21,9 @@ use super::{
     console::{Console, last_line},
     firmware::Choice,
     lan::{Lan, Service},
+    pi3::HEADER_LOG,
     player::{Ended, Life, Parts},
-    qemu::Hardware,
+    qemu::{Hardware, Kind},
     switch::Mac,
 };
 
@@ -51,7 +52,10 @@ impl Machine {
         dir: &Path,
         lan: Arc<Lan>,
     ) -> Result<Self> {
-        let mac = Mac::of(number);
+        let mac = match hardware.kind {
+            Kind::Virt => Mac::of(number),
+            Kind::Pi3 => Mac::of(number).on_usb(),
+        };
         let parts = Parts {
             site: site.clone(),
             name: format!("machine-{number}"),
@@ -84,6 +88,11 @@ impl Machine {
     /// The log of its serial port.
     pub fn log(&self) -> PathBuf {
         self.parts.console()
+    }
+
+    /// The log of a Pi 3's second serial port: the one at a board's header, which the card names as a console.
+    pub fn header_log(&self) -> PathBuf {
+        self.log().with_file_name(HEADER_LOG)
     }
 
     /// The last line from its serial port.

@@ -12,7 +12,7 @@ use std::{
     fs,
     io::{BufRead, BufReader, ErrorKind, Write},
     path::PathBuf,
-    process::{Child, ChildStdin, Stdio},
+    process::{Child, ChildStdin, ChildStdout, Stdio},
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
@@ -21,17 +21,22 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
-use lab::{Name, join_lab, typed};
+use lab::{Name, join_lab, pause, typed};
 use serde_json::{Value, json};
 
 use super::{
     card::{Card, Fat},
     firmware::{Choice, Loads, choose, command_line, loads},
+    pi3::{self, Halt, HaltWatch},
     qemu::{Boot, Hardware, Kind, own_device_tree, tell_choice},
 };
 
 /// More boots in a row than any test wants: a machine that restarts for ever ends.
 const MOST_BOOTS: usize = 20;
+
+/// QEMU's reasons for its end when the board restarts, and when it switches itself off.
+const RESET: &str = "guest-reset";
+const SHUTDOWN: &str = "guest-shutdown";
 
 /// The parts that a machine is started with.
 #[derive(Debug)]
@@ -169,8 +174,8 @@ fn live(parts: &Parts, shared: &Shared) -> Result<Ended> {
             return Ok(Ended::Cut);
         };
         match reason.as_str() {
-            "guest-reset" => tryboot = asked_for_try(parts),
-            "guest-shutdown" => return Ok(Ended::Off),
+            RESET => tryboot = asked_for_try(parts),
+            SHUTDOWN => return Ok(Ended::Off),
             other => bail!("{} ended by {other}: see {}", parts.name, parts.dir.display()),
         }
     }
@@ -183,7 +188,11 @@ fn live(parts: &Parts, shared: &Shared) -> Result<Ended> {
 
 /// True if the board told the firmware, since its last start, that the next start is a try.
 fn asked_for_try(parts: &Parts) -> bool {
-    fs::read_to_string(parts.word()).is_ok_and(|word| word.lines().any(|line| line.trim() == "tryboot"))
+    match parts.hardware.kind {
+        Kind::Virt => fs::read_to_string(parts.word())
+            .is_ok_and(|word| word.lines().any(|line| line.trim() == "tryboot")),
+        Kind::Pi3 => pi3::asked_for_trial(&parts.word()),
+    }
 }
 
 /// One QEMU, to its end: why it ended, or `None` if the power was cut.
@@ -194,6 +203,9 @@ fn run_once(parts: &Parts, boot: &Boot, choice: Choice, shared: &Shared) -> Resu
         .append(true)
         .open(dir.join("qemu.log"))?;
     let mut log_of_answers = log.try_clone()?;
+    let watch = (parts.hardware.kind == Kind::Pi3)
+        .then(|| HaltWatch::new(&boot.console))
+        .transpose()?;
     let answers = {
         let mut state = shared.state();
         if state.cut {
@@ -226,12 +238,18 @@ fn run_once(parts: &Parts, boot: &Boot, choice: Choice, shared: &Shared) -> Resu
         state.boots.push(choice);
         answers
     };
-    let mut reason = None;
-    for line in BufReader::new(answers).lines() {
-        let Ok(line) = line else { break };
-        writeln!(log_of_answers, "{line}")?;
-        reason = reason.or_else(|| shutdown_reason(&line));
-    }
+    let reason = thread::scope(|scope| {
+        let reader = scope.spawn(|| read_answers(answers, log_of_answers));
+        let halt = watch.and_then(|watch| quit_at_halt(watch, shared, || reader.is_finished()));
+        let reason = reader
+            .join()
+            .unwrap_or_else(|_| bail!("reading QEMU's answers panicked"))?;
+        anyhow::Ok(match halt {
+            Some(Halt::Restart) => Some(RESET.to_owned()),
+            Some(Halt::PowerOff) => Some(SHUTDOWN.to_owned()),
+            None => reason,
+        })
+    })?;
     let mut state = shared.state();
     if let Some((mut qemu, _)) = state.now.take() {
         qemu.wait()?;
@@ -242,6 +260,33 @@ fn run_once(parts: &Parts, boot: &Boot, choice: Choice, shared: &Shared) -> Resu
     reason
         .map(Some)
         .with_context(|| format!("QEMU ended by itself: see {}", dir.join("qemu.log").display()))
+}
+
+/// Logs QEMU's answers until it ends. Returns its reason for that.
+fn read_answers(answers: ChildStdout, mut log: fs::File) -> Result<Option<String>> {
+    let mut reason = None;
+    for line in BufReader::new(answers).lines() {
+        let Ok(line) = line else { break };
+        writeln!(log, "{line}")?;
+        reason = reason.or_else(|| shutdown_reason(&line));
+    }
+    Ok(reason)
+}
+
+/// Ends QEMU once its kernel has halted. `None` if QEMU ends before that.
+fn quit_at_halt(mut watch: HaltWatch, shared: &Shared, has_ended: impl Fn() -> bool) -> Option<Halt> {
+    while !has_ended() {
+        // The test reads the same log, and reports if it can't.
+        if let Ok(Some(halt)) = watch.halt() {
+            if let Some((_, orders)) = &mut shared.state().now {
+                // Fails if the power was cut meanwhile.
+                let _ = writeln!(orders, "{}", json!({ "execute": "quit" }));
+            }
+            return Some(halt);
+        }
+        pause();
+    }
+    None
 }
 
 fn link_order(plugged: bool) -> Value {
@@ -273,6 +318,11 @@ fn load(parts: &Parts, tryboot: bool) -> Result<(Choice, Boot)> {
         fs::write(&file, content)?;
         Ok(file)
     };
+    let device_tree = device_tree(parts, choice, &named, &fat, &lay)?;
+    let of_card = command_line(
+        &fat.text(&named.cmdline)?.unwrap_or_default(),
+        parts.hardware.serial(),
+    )?;
     let boot = Boot {
         hardware: parts.hardware,
         name: parts.name.clone(),
@@ -287,11 +337,11 @@ fn load(parts: &Parts, tryboot: bool) -> Result<(Choice, Boot)> {
             .as_deref()
             .map(|name| lay(name, "initramfs"))
             .transpose()?,
-        device_tree: device_tree(parts, choice, &named, &fat, &lay)?,
-        command_line: command_line(
-            &fat.text(&named.cmdline)?.unwrap_or_default(),
-            parts.hardware.serial(),
-        )?,
+        command_line: match parts.hardware.kind {
+            Kind::Virt => of_card,
+            Kind::Pi3 => pi3::command_line(&device_tree, &of_card)?,
+        },
+        device_tree,
     };
     Ok((choice, boot))
 }
@@ -315,10 +365,12 @@ fn device_tree(
             let usual = ["bcm2710-rpi-3-b.dtb", "bcm2837-rpi-3-b.dtb"];
             let mut names = named.device_tree.iter().map(String::as_str).chain(usual);
             let there = names.find(|name| fat.read(name).is_ok_and(|content| content.is_some()));
-            lay(
+            let tree = lay(
                 there.context("the boot partition has no device tree for a Pi 3")?,
                 "device-tree",
-            )?
+            )?;
+            pi3::fit_device_tree(&tree)?;
+            tree
         }
     };
     tell_choice(&tree, choice, parts.hardware.model)?;

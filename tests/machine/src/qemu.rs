@@ -10,15 +10,18 @@ use std::{
 use anyhow::{Context, Result};
 use lab::{call, run};
 
-use super::firmware::{Choice, Model};
+use super::{
+    firmware::{Choice, Model},
+    pi3::HEADER_LOG,
+};
 
 /// QEMU's program for 64-bit ARM.
 pub(super) const QEMU: &str = "qemu-system-aarch64";
 /// The port by which a board without the Pi's firmware says that its next start is a try (image/README.md).
 const FIRMWARE_PORT: &str = "org.bramble.firmware";
 
-/// The Pi 3's watchdog. QEMU's restarts the machine in the moment in which it is started, where a board's waits until it has run out.
-const PI3_WATCHDOG: &str = "bcm2835_wdt";
+/// The contiguous memory that a board sets aside for its graphics driver, and that the kernel's own allocations can't use.
+const CONTIGUOUS_MEMORY: &str = "cma=64M";
 
 /// Options of the kernel that save an emulated processor work. With KASLR the kernel also has page tables of its own (KPTI), and QEMU empties
 /// its TLB at every system call. With random addresses in programs, QEMU 7 translates a program's code anew at each of its starts.
@@ -37,6 +40,8 @@ pub struct Hardware {
     pub memory: u32,
     /// True if an empty USB disk is plugged in.
     pub has_usb_disk: bool,
+    /// True if it knows the time at its start. A Pi has no such clock, and its kernel starts in 1970.
+    pub has_clock: bool,
 }
 
 /// The file of a machine's USB disk, beside its card.
@@ -60,6 +65,7 @@ impl Hardware {
         processors: 2,
         memory: 1024,
         has_usb_disk: false,
+        has_clock: false,
     };
     /// The same with one processor, for several boards on one computer: emulated processors wait for each other, and longest for one that
     /// has none of the computer's.
@@ -74,6 +80,7 @@ impl Hardware {
         processors: 4,
         memory: 1024,
         has_usb_disk: false,
+        has_clock: false,
     };
 
     /// The serial port that the kernel's `serial0` is.
@@ -111,7 +118,7 @@ pub(super) struct Boot {
     pub card: PathBuf,
     /// The file that the serial port writes to.
     pub console: PathBuf,
-    /// The file for the board's request to the firmware.
+    /// The file for the board's requests to the firmware.
     pub word: PathBuf,
     /// QEMU's words for the network's end, such as `socket,…`.
     pub network: String,
@@ -155,20 +162,19 @@ impl Boot {
             &file("file,id=console,append=on,path=", &self.console, ""),
         ]);
         add(["-netdev".as_ref(), format!("{},id=lan", self.network).as_ref()]);
+        if !self.hardware.has_clock {
+            add(["-rtc".as_ref(), "base=1970-01-02".as_ref()]);
+        }
         add(["-kernel".as_ref(), self.kernel.as_ref()]);
         add(["-dtb".as_ref(), self.device_tree.as_ref()]);
         let command_line = match self.hardware.kind {
             // A card names the ports of Pis only. In front, because systemd speaks on the last.
             Kind::Virt => format!(
-                "console={},115200 {FASTER} {}",
+                "console={},115200 {FASTER} {CONTIGUOUS_MEMORY} {}",
                 self.hardware.serial(),
                 self.command_line
             ),
-            // The firmware would add the number of UARTs, which Raspberry Pi's kernel builds with none.
-            Kind::Pi3 => format!(
-                "{} {FASTER} 8250.nr_uarts=2 module_blacklist={PI3_WATCHDOG}",
-                self.command_line
-            ),
+            Kind::Pi3 => format!("{FASTER} {}", self.command_line),
         };
         add(["-append".as_ref(), command_line.as_ref()]);
         if let Some(initramfs) = &self.initramfs {
@@ -214,9 +220,17 @@ impl Boot {
                 ]);
             }
             Kind::Pi3 => {
-                // The first port is the one that Debian's device tree gives to Bluetooth.
-                add(["-serial".as_ref(), "null".as_ref()]);
+                // The PL011, then the mini UART.
                 add(["-serial".as_ref(), "chardev:console".as_ref()]);
+                let header = self.console.with_file_name(HEADER_LOG);
+                add([
+                    "-chardev".as_ref(),
+                    &file("file,id=header,append=on,path=", &header, ""),
+                ]);
+                add(["-serial".as_ref(), "chardev:header".as_ref()]);
+                // QEMU logs the calls to the firmware that it doesn't know.
+                add(["-d".as_ref(), "unimp".as_ref()]);
+                add(["-D".as_ref(), self.word.as_ref()]);
                 add([
                     "-drive".as_ref(),
                     &file("if=sd,format=qcow2,cache=unsafe,file=", &self.card, ""),
@@ -231,7 +245,7 @@ impl Boot {
     }
 }
 
-/// The device tree of QEMU's machine, as QEMU itself makes it.
+/// The device tree of QEMU's machine, as QEMU itself makes it, with a Pi's green LED.
 pub(super) fn own_device_tree(hardware: Hardware, to: &Path) -> Result<()> {
     let mut machine = hardware.machine();
     let mut with = OsString::from("virt,dumpdtb=");
@@ -241,7 +255,16 @@ pub(super) fn own_device_tree(hardware: Hardware, to: &Path) -> Result<()> {
         .args(machine)
         .args(["-nodefaults", "-display", "none"]))
     .ok()?;
-    fs::metadata(to).map(drop).context("QEMU left no device tree")
+    fs::metadata(to).context("QEMU left no device tree")?;
+    add_led(to.to_str().context("the path is not UTF-8")?)
+}
+
+/// The LED is on the first pin of the machine's GPIO controller.
+fn add_led(tree: &str) -> Result<()> {
+    let controller = call("fdtget", &[tree, "/pl061@9030000", "phandle"])?;
+    call("fdtput", &["-p", "-t", "s", tree, "/leds", "compatible", "gpio-leds"])?;
+    call("fdtput", &["-p", "-t", "s", tree, "/leds/led", "label", "ACT"])?;
+    call("fdtput", &["-t", "u", tree, "/leds/led", "gpios", controller.trim(), "0", "0"]).map(drop)
 }
 
 /// Tells the kernel what the firmware chose, as the Pi's does.

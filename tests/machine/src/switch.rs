@@ -31,6 +31,12 @@ impl Mac {
         Mac([0x52, 0x54, 0x00, 0x62, 0x72, number])
     }
 
+    /// The address that the guest sees if this one is given to QEMU's USB adapter, which has its own first byte.
+    pub fn on_usb(mut self) -> Self {
+        self.0[0] = 0x40;
+        self
+    }
+
     /// True if it stands for more than one card.
     fn is_for_many(self) -> bool {
         self.0[0] & 1 == 1

@@ -27,7 +27,12 @@ pub struct NewRelease<'a> {
 
 pub fn over_release(last: &Task, new: &NewRelease<'_>, story: &mut StepReport) -> Result<()> {
     let mut site = Site::new("image-over-release")?;
-    let machine = site.add(&last.image, Hardware::VIRT, &card_of("one", 1))?;
+    // The clock stands in for a time server. Without one, early releases refuse a certificate that is newer than their systemd.
+    let hardware = Hardware {
+        has_clock: true,
+        ..Hardware::VIRT
+    };
+    let machine = site.add(&last.image, hardware, &card_of("one", 1))?;
     if let Some(certificate) = new.certificate {
         machine
             .card()

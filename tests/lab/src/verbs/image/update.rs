@@ -13,7 +13,7 @@ use super::{
     Task,
     checks::{PAGE, card_of, checked, comes_up, create, keep, load_image, running},
     story::StepReport,
-    updating::{self, NEXT, Slots, Update, context, slots},
+    updating::{self, Foreign, NEXT, Slots, Update, context, slots},
 };
 
 pub fn update(task: &Task, story: &mut StepReport) -> Result<()> {
@@ -95,8 +95,12 @@ pub fn updates(machine: &Machine, story: &mut StepReport, next: &Path) -> Result
 /// Two updates that come to nothing.
 fn goes_back(machine: &Machine, story: &mut StepReport, context: &Path, broken: &Path) -> Result<()> {
     let log = machine.log();
+    let foreign = updating::foreign()?;
     story.step("a bundle with a foreign signature is refused", &log, || {
-        fails(machine, context, &updating::foreign()?, "signature")
+        fails(machine, context, &foreign.bundle, "signature")
+    })?;
+    story.step("a certificate from the board's future is valid", &log, || {
+        accepts_new_certificate(machine, &foreign)
     })?;
     let since = Stopwatch::now();
     story.step(
@@ -111,6 +115,16 @@ fn goes_back(machine: &Machine, story: &mut StepReport, context: &Path, broken: 
     story.step("its service runs again", &log, || {
         running(machine, "web", 1).map(drop)
     })
+}
+
+/// The machine has neither a clock nor a time server. Its time began at the image's commit, and the certificate was made just now.
+fn accepts_new_certificate(machine: &Machine, foreign: &Foreign) -> Result<()> {
+    let has_commit_time =
+        "stat -c %y /usr/lib/clock-epoch && date && [ $(date +%s) -ge $(stat -c %Y /usr/lib/clock-epoch) ]";
+    machine.sh(has_commit_time).ok()?;
+    machine.feed("cat >/tmp/new.pem", &foreign.certificate).ok()?;
+    let verify = "cat >/tmp/new.raucb && rauc info --keyring /tmp/new.pem /tmp/new.raucb";
+    machine.feed(verify, &foreign.bundle).ok().map(drop)
 }
 
 /// Checks that the next version is the usual one, in the slot that was free.

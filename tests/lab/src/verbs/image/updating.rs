@@ -50,7 +50,13 @@ pub fn broken() -> Result<PathBuf> {
 }
 
 /// A small bundle with another signature: boards refuse it before they read its contents.
-pub fn foreign() -> Result<PathBuf> {
+pub struct Foreign {
+    pub bundle: PathBuf,
+    pub certificate: PathBuf,
+}
+
+/// Makes one, with a new key pair.
+pub fn foreign() -> Result<Foreign> {
     let [key, cert] = ["key", "pem"].map(|kind| built().join(format!("stranger.{kind}")));
     let mut pair = Command::new("openssl");
     pair.args([
@@ -90,7 +96,10 @@ pub fn foreign() -> Result<PathBuf> {
         make.arg(option).arg(file);
     }
     show(make.arg(&folder).arg(&bundle))?;
-    Ok(bundle)
+    Ok(Foreign {
+        bundle,
+        certificate: cert,
+    })
 }
 
 /// The folder that the last image was built in.
