@@ -134,6 +134,8 @@ fn networkd(matched: &str, network: &Network, metric: u32) -> String {
         None => line("DHCP=yes\nLinkLocalAddressing=yes".to_owned()),
     }
     line("IPv6AcceptRA=yes\nMulticastDNS=resolve".to_owned());
+    // A switch or an access point that restarts takes no address away.
+    line("IgnoreCarrierLoss=10s".to_owned());
     for server in network.dns.iter().flatten() {
         line(format!("DNS={server}"));
     }

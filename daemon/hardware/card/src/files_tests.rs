@@ -22,7 +22,7 @@ fn a_static_address() {
     assert_eq!(
         content(&all, "10-bramble.network").unwrap(),
         "[Match]\nType=ether\nKind=!*\n\n[Link]\nRequiredForOnline=no\n\n[Network]\nDHCP=ipv6\n\
-         LinkLocalAddressing=ipv6\nIPv6AcceptRA=yes\nMulticastDNS=resolve\nDNS=9.9.9.9\nDNS=2620:fe::fe\n\n\
+         LinkLocalAddressing=ipv6\nIPv6AcceptRA=yes\nMulticastDNS=resolve\nIgnoreCarrierLoss=10s\nDNS=9.9.9.9\nDNS=2620:fe::fe\n\n\
          [Address]\nAddress=192.168.1.10/24\nRouteMetric=100\n\n[Route]\nGateway=192.168.1.1\nMetric=100\n\n\
          [DHCPv4]\nClientIdentifier=mac\nRouteMetric=100\nUseDomains=yes\n\n[DHCPv6]\nDUIDType=link-layer\n\n\
          [IPv6AcceptRA]\nRouteMetric=100\n"
@@ -32,6 +32,24 @@ fn a_static_address() {
             .unwrap()
             .contains("Type=wlan\n")
     );
+}
+
+/// networkd uses only the first file that matches, so a setting that only the image's files have is not in force.
+#[test]
+fn the_images_fallback_networks_are_those_of_an_empty_card() {
+    let all = made("", true);
+    let wired = include_str!("../../../../image/files/usr/lib/systemd/network/80-bramble-wired.network");
+    let wireless =
+        include_str!("../../../../image/files/usr/lib/systemd/network/81-bramble-wireless.network");
+    for (fallback, name) in [
+        (wired, "20-bramble-wired.network"),
+        (wireless, "30-bramble-wireless.network"),
+    ] {
+        let settings = fallback
+            .split_inclusive('\n')
+            .filter(|line| !line.starts_with('#'));
+        assert_eq!(settings.collect::<String>(), content(&all, name).unwrap());
+    }
 }
 
 #[test]
