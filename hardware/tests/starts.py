@@ -25,6 +25,7 @@ open_slot() { has_hash "$@" || { [ "$TRY" = 0 ] && return 1; echo "the kernel re
 slot_words() { for one in $BOOTS; do [ "${one%%=*}" != "$1" ] || echo "${one#*=} 4096"; done; }
 disk=card
 read_orders
+check_orders
 open_root || leave_slot
 echo "runs $slot"
 """
@@ -42,6 +43,18 @@ sleep() { :; }
 load_drivers() { :; }
 disk_id=b7a3b1e0 boot_mode=1
 find_disk && echo "$disk"
+"""
+NOTES = """
+. "$LIB/../../files/usr/lib/bramble/status.sh"; . "$LIB/note.sh"
+status_folder=$FOLDER/card status_run=$FOLDER
+mkdir "$status_folder" && status_of_new_card >"$status_folder/status.txt"
+dd() { command dd "$@" && echo written; }
+dmesg() { :; }
+"""
+CRASH = """
+modprobe() { :; }; mount() { :; }; umount() { :; }
+pstore=$FOLDER
+printf '%s\\n' '<4>[ 9.1] x29: 68756e7465723232' '<0>[ 9.2] Kernel panic - not syncing: Oops' >"$pstore/dmesg-ramoops-0"
 """
 
 
@@ -103,3 +116,42 @@ class Starts(unittest.TestCase):
             self.assertEqual(said(DISKS, FOLDER=place), ["card"])
             sh("sfdisk", "--quiet", "--disk-id", str(folder / "other"), "0xb7a3b1e0")
             self.assertEqual(said(DISKS, FOLDER=place), ["other"])
+
+
+class StatusFile(unittest.TestCase):
+    """The rules of image/files/usr/lib/bramble/status.sh, with a folder as the card. `cargo lab image --only status` has the real FAT."""
+
+    def notes(self, script):
+        """Runs a script on a new card. Returns what it says, and the card's file."""
+        with tempfile.TemporaryDirectory() as place:
+            lines = said(NOTES + script, FOLDER=place)
+            return lines, (pathlib.Path(place) / "card/status.txt").read_bytes()
+
+    def test_only_a_new_note_is_written(self):
+        """Its details don't count."""
+        lines, status = self.notes('write_status a "b\nc" d; status_details() { echo other; }; write_status a "b\nc" d; write_status a b d')
+        self.assertEqual(lines, ["written", "written"])
+        self.assertIn(b"Problem:    b\nWhat to do: d\nother\n", status)
+
+    def test_the_file_keeps_its_length(self):
+        """Also with too much text, which is cut after a whole line and loses its control characters."""
+        _, status = self.notes("status_details() { echo; yes 'ä\x1b[2J' | head -n 2000; }; write_status a b c")
+        self.assertEqual(len(status), 4096)
+        self.assertTrue(status.decode().rstrip().endswith("\nä[2J"))
+        self.assertEqual(len(self.notes("")[1]), 4096)
+
+    def test_a_flapping_failure_is_written_twelve_times_a_day(self):
+        """Later notes fail, so that the daemon retries."""
+        lines, _ = self.notes("for number in $(seq 13); do write_status a $number c 2>/dev/null || echo refused; done")
+        self.assertEqual(lines, 12 * ["written"] + ["refused"])
+
+    def test_the_initramfs_notes_only_a_first_start_and_a_crash(self):
+        """A panic's registers stay off the card."""
+        lines, status = self.notes("note_start; note_start")
+        self.assertEqual(lines, ["written"])
+        self.assertIn(b"the kernel has started", status)
+        lines, status = self.notes(CRASH + "note_start; read_crash; note_start")
+        self.assertEqual(lines, ["written", "written"])
+        self.assertIn(b"the kernel crashed", status)
+        self.assertIn(b"Kernel panic - not syncing: Oops", status)
+        self.assertNotIn(b"x29", status)

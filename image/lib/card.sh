@@ -58,6 +58,7 @@ config_files() {
     # Raspberry Pi Imager adds the country's Wi-Fi rules to it, and calls a Compute Module badly written where it is missing or empty.
     echo 'The command line is in cmdline.txt of the partitions BOOT.' >"$work/config/cmdline.txt"
     cp "$image/boot/bramble.toml" "$work/config/"
+    sh -c '. "$1" && status_of_new_card' sh "$image/files/usr/lib/bramble/status.sh" >"$work/config/status.txt"
 }
 
 compress_card() {

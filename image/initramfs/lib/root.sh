@@ -18,7 +18,8 @@ open_slot() {
     dmsetup create "$4" --readonly --table \
         "0 $(($3 / 512)) verity 1 $device $device 4096 4096 $(($3 / 4096)) $(($3 / 4096 + 1)) sha256 $2 - $options" || return 1
     if mount -t erofs -o ro "/dev/mapper/$4" /new; then
-        [ -x /new/usr/lib/systemd/systemd ] && return 0
+        # If systemd or a library of it cannot be read, the kernel would panic at each start.
+        chroot /new /usr/lib/systemd/systemd --version >/dev/null && return 0
         umount /new
     fi
     dmsetup remove "$4"
@@ -66,7 +67,7 @@ leave_slot() {
             restart_after 3
         fi
     done
-    give_up "the other slot cannot be started either: write the card anew"
+    give_up "the system on the card is damaged, and the card has no other that can start"
 }
 
 # slot_words PARTITION: hash and offset that a slot's command line names; nothing if nothing would start there.

@@ -16,23 +16,19 @@ restart_after() {
     sleep 1000
 }
 
-# give_up TEXT: a trial boot rolls back at once. Otherwise the board retries later, when the missing part may have appeared.
+# give_up PROBLEM [ADVICE]: a trial boot rolls back at once. Otherwise the board retries later, when the missing part may have appeared.
 give_up() {
-    say "$*"
+    say "$1"
     if [ "$try" = 1 ]; then
         say "the update failed: rolling back to the old system"
         restart_after 3
     fi
+    advice=${2:-write a new card; writing this card again erases its volumes}
+    say "$advice"
+    show_cannot_start
+    on_card write_status 'the kernel has started, but the system has not' "$1" "$advice"
     say "restarting in 60 s"
     restart_after 60
-}
-
-# cell FILE: a big-endian 32-bit number from the device tree; empty if the file does not exist.
-cell() {
-    [ -e "$1" ] || return 0
-    # shellcheck disable=SC2046 # Four words.
-    set -- $(hexdump -n 4 -e '4/1 "%u "' "$1")
-    echo $(($1 * 16777216 + $2 * 65536 + $3 * 256 + $4))
 }
 
 # Reads the kernel command line and the firmware's values. bramble.hash, bramble.hash-offset: see the README. bramble.disk: the MBR's ID.
@@ -56,8 +52,14 @@ read_orders() {
     *) told_partition='' ;;
     esac
     boot_mode=$(cell $chosen/boot-mode)
+}
+
+check_orders() {
     case "$root_hash,$hash_offset,$disk_id" in
     ?*,?*,?*) ;;
-    *) give_up "the kernel's command line lacks bramble.hash, bramble.hash-offset or bramble.disk" ;;
+    *)
+        give_up "the kernel's command line lacks bramble.hash, bramble.hash-offset or bramble.disk" \
+            "undo your change of cmdline.txt on the card's partition BOOT, which must be one line"
+        ;;
     esac
 }

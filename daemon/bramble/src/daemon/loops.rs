@@ -5,7 +5,7 @@
 use crate::free_memory;
 use appliance::board::Files;
 use appliance::sensors::Sensors;
-use appliance::{led, watchdog};
+use appliance::{led, status_file, uplink, watchdog};
 use controllers::Backend;
 use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
@@ -118,7 +118,7 @@ fn start_followers(loops: &mut Loops<'_>, parts: Parts) {
     });
 }
 
-/// The LED and the hardware watchdog, as far as the settings want them.
+/// The LED and the hardware watchdog, as far as the settings want them, and on the image the card's status file.
 fn start_hardware(loops: &mut Loops<'_>, config: &Config) {
     let (backend, shutdown) = (loops.backend.clone(), loops.shutdown.clone());
     let (node, files) = (backend.node.clone(), Files::below(&config.node.board_root));
@@ -126,6 +126,14 @@ fn start_hardware(loops: &mut Loops<'_>, config: &Config) {
     loops
         .tasks
         .spawn("state", report::follow(node.clone(), state, shutdown.clone()));
+    if let Some(writer) = status_file::Writer::of_image(&files) {
+        let (conditions, stop) = (node.conditions.clone(), shutdown.clone());
+        let noting = status_file::follow(writer, followed.clone(), conditions.subscribe(), stop.clone());
+        loops.tasks.spawn("status file", noting);
+        loops
+            .tasks
+            .spawn("uplink", uplink::follow(files.clone(), conditions, stop));
+    }
     if config.led {
         let (warnings, elsewhere) = watch::channel(false);
         loops.on_board(

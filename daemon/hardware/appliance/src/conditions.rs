@@ -16,6 +16,8 @@ const CLOCK_STEP: Duration = Duration::from_secs(60);
 pub enum Source {
     /// The sensors' readings.
     Sensors,
+    /// The board's cable and Wi-Fi.
+    Uplink,
     /// The manager's store.
     Store,
     /// The file with the board's tasks.

@@ -72,7 +72,9 @@ fn sign(state: BoardState, own: &[Condition], elsewhere: bool) -> LedState {
     // A board that cannot join yet keeps searching, and its LED shows that.
     let is_trouble =
         |condition: &Condition| condition.is_warning() && condition.kind != ConditionKind::Joining;
+    let is_offline = |condition: &Condition| condition.kind == ConditionKind::NoNetwork;
     match state {
+        _ if own.iter().any(is_offline) => LedState::NoNetwork,
         BoardState::Trouble | BoardState::Locked => LedState::Trouble,
         _ if own.iter().any(is_trouble) => LedState::Trouble,
         BoardState::Idle => LedState::Idle,
@@ -99,6 +101,13 @@ mod tests {
             (Leader, vec![], true, LedState::Attention),
             (Worker, one(ConditionKind::NotReady), true, LedState::Trouble),
             (Locked, vec![], false, LedState::Trouble),
+            (Locked, one(ConditionKind::NoNetwork), true, LedState::NoNetwork),
+            (
+                Leader,
+                one(ConditionKind::NetworkDegraded),
+                false,
+                LedState::Manager,
+            ),
             (Searching, vec![refused], false, LedState::Searching),
             (Searching, one(ConditionKind::Settings), false, LedState::Trouble),
         ] {

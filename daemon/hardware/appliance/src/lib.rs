@@ -4,7 +4,8 @@
 //!  SD card ── setup ──→ host name, network, ssh, time zone        before the network is up
 //!             card_file ←── the daemon takes secrets off the card
 //!  sensors ──→ labels, conditions ──→ the managers (no new tasks for an unfit board)
-//!  led, watchdog ←── the node's state and conditions              handed in by the daemon
+//!  uplink ──→ a condition that says why the board has no network
+//!  led, status_file, watchdog ←── the node's state and conditions  handed in by the daemon
 //!  slot, confirm ──→ which of the card's two systems starts
 //! ```
 //! This crate must not know clusters. The daemon passes in what the LED shows and whether the watchdog is fed.
@@ -22,7 +23,9 @@ pub mod serial;
 pub mod setup;
 pub mod slot;
 pub mod slots;
+pub mod status_file;
 pub mod system;
 pub mod trials;
+pub mod uplink;
 pub mod watchdog;
 pub mod wifi;

@@ -6,14 +6,17 @@ use crate::slots::Paths;
 use crate::system;
 use model::{BoardReport, Condition, ConditionKind};
 
-/// The conditions of the card's two systems. Reads the card.
+/// The conditions of the card's two systems, and of the firmware that starts them. Reads the card.
 pub fn system_conditions(slots: &Paths) -> Vec<Condition> {
-    let problems = slots::facts(slots).into_iter().flat_map(|facts| facts.problems);
+    let Some(facts) = slots::facts(slots) else {
+        return Vec::new();
+    };
     let condition = |problem| {
         Condition::new(ConditionKind::SystemUpdate, problem)
             .advise("run bramble slot status on the board for details")
     };
-    problems.map(condition).collect()
+    let of_systems = facts.problems.into_iter().map(condition);
+    of_systems.chain(slots::eeprom::outdated(slots)).collect()
 }
 
 /// The board's model, software and readings.

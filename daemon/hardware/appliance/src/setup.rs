@@ -221,7 +221,7 @@ impl Setup<'_> {
     fn take_passphrase_off(&self, card: &Card) -> anyhow::Result<()> {
         let now = jiff::Timestamp::now().strftime("%Y-%m-%d");
         let note = format!(
-            "taken off on {now} and kept on the board's data partition; write it here again to change it"
+            "taken off on {now} and kept on the board's data partition; to change it, add a line passphrase = \"...\" to [wifi]"
         );
         let passphrase = card.wifi.as_ref().and_then(|wifi| wifi.passphrase.clone());
         let passphrase = passphrase.unwrap_or_default();

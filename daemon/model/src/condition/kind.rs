@@ -41,6 +41,8 @@ macro_rules! kinds {
 }
 
 kinds! {
+    /// None of the board's network interfaces works.
+    NoNetwork = "no-network", Warning;
     /// The board has missed its heartbeats.
     BoardDown = "board-down", Critical;
     /// The standby has lost contact with the only manager, and can take over.
@@ -117,6 +119,10 @@ kinds! {
     PortBlocked = "port-blocked", Warning;
     /// Other boards are behind a router, which mDNS names don't cross.
     LocalNames = "local-names", Hint;
+    /// The board has a network, but not its Wi-Fi, or no address from a DHCP server.
+    NetworkDegraded = "network-degraded", Hint;
+    /// A Pi 5's firmware is so old that a newer kernel may not start on it.
+    EepromOutdated = "eeprom-outdated", Hint;
     /// The board has containers that the store does not list.
     UnlistedContainers = "unlisted-containers", Warning;
     /// The board waits for a manager to say whether a volume is replicated.

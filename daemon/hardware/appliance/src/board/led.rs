@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 /// The green LED under its newer and its older name, else the red one.
 const NAMES: [&str; 4] = ["ACT", "led0", "PWR", "led1"];
 
-/// A state that the LED shows.
+/// A state that the LED shows. The image has one more pattern, for a board that cannot start (`status.sh`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LedState {
     /// In no cluster and looking for none: a short flash every three seconds.
@@ -20,6 +20,8 @@ pub enum LedState {
     Manager,
     /// Something is wrong with this board: quick blinking.
     Trouble,
+    /// Neither cable nor Wi-Fi works: a short flash every second.
+    NoNetwork,
     /// Something is wrong elsewhere in the cluster: two seconds on, two seconds off.
     Attention,
     /// Somebody looks for this board: mostly on, with a short gap twice a second.
@@ -37,6 +39,7 @@ impl LedState {
             Self::Member => ("heartbeat", &[]),
             Self::Manager => ("default-on", &[]),
             Self::Trouble => ("timer", &[("delay_on", "100"), ("delay_off", "100")]),
+            Self::NoNetwork => ("timer", &[("delay_on", "100"), ("delay_off", "900")]),
             Self::Attention => ("timer", &[("delay_on", "2000"), ("delay_off", "2000")]),
             Self::Found => ("timer", &[("delay_on", "400"), ("delay_off", "100")]),
         }
@@ -46,7 +49,7 @@ impl LedState {
     fn plain(self) -> &'static str {
         match self {
             Self::Member | Self::Manager | Self::Found => "1",
-            Self::Idle | Self::Searching | Self::Trouble | Self::Attention => "0",
+            Self::Idle | Self::Searching | Self::Trouble | Self::NoNetwork | Self::Attention => "0",
         }
     }
 }

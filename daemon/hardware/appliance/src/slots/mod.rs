@@ -16,7 +16,7 @@
 
 pub mod autoboot;
 pub mod card;
-mod eeprom;
+pub(crate) mod eeprom;
 mod facts;
 pub mod health_check;
 mod install;

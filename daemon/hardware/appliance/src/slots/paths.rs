@@ -59,6 +59,11 @@ impl Paths {
         self.at("proc/device-tree/chosen/bootloader/capabilities")
     }
 
+    /// The names of the board and its chip, each ended by a zero byte.
+    pub fn compatible(&self) -> PathBuf {
+        self.at("proc/device-tree/compatible")
+    }
+
     /// The list of mounts (proc_pid_mountinfo(5)).
     pub fn mounts(&self) -> PathBuf {
         self.at("proc/self/mountinfo")
