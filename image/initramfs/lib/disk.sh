@@ -5,7 +5,7 @@
 load_modules() {
     # First what feeds the watchdog: the firmware has left it ticking, with 16 s at most.
     modprobe -q bcm2835_wdt 2>/dev/null
-    modprobe -a -q dm_verity erofs ext4 vfat nls_cp437 nls_ascii overlay 2>/dev/null
+    modprobe -a -q sha256 dm_verity erofs ext4 vfat nls_cp437 nls_ascii overlay 2>/dev/null
     load_drivers
 }
 

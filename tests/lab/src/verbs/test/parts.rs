@@ -460,6 +460,14 @@ pub const SECOND_TIER: [&Part; 34] = [
         ]),
     },
     &Part {
+        name: "image-debian13",
+        covers: "The image is built and checked on Debian 13",
+        minutes: 10,
+        needs: &[&IMAGE_BUILD],
+        paths: &[&["image/build", "image/lib", "image/test"]],
+        work: Work::Commands(&["image/test-debian13"]),
+    },
+    &Part {
         name: "image-small",
         covers: "A machine of 512 MB: a backup, a container that takes all memory, name servers, an idle card",
         minutes: 13,
