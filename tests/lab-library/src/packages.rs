@@ -97,8 +97,11 @@ pub(crate) fn debian_together(name: &str, packages: &[&str]) -> Result<PathBuf> 
     })
 }
 
-/// The same for the boards' architecture.
-pub(crate) fn debian_for_boards(name: &str, packages: &[&str]) -> Result<PathBuf> {
+/// The folder with the files of some packages of Debian 13 for the boards' architecture, unpacked into one another.
+///
+/// # Errors
+/// When one cannot be had from the machine's own mirror.
+pub fn debian_for_boards(name: &str, packages: &[&str]) -> Result<PathBuf> {
     let stamp = format!("{SUITE} {}", packages.join(" "));
     once(&format!("debian-{name}-arm64"), &stamp, |folder| {
         let for_arm64 = "APT::Architecture \"arm64\";\nAPT::Architectures \"arm64\";\n";

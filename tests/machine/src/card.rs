@@ -11,6 +11,7 @@ use std::{
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
     process::Command,
+    sync::atomic::{AtomicU64, Ordering},
 };
 
 use anyhow::{Context, Result, ensure};
@@ -22,7 +23,7 @@ use super::firmware::{Partition, TABLE_BYTES, partitions};
 pub const CARD_BYTES: u64 = 8 << 30;
 const SECTOR_BYTES: u64 = 512;
 
-/// A card. It is read and written here only while no machine runs with it.
+/// A card. It is written here only while no machine runs with it. Reading it meanwhile gives what the machine has flushed.
 #[derive(Debug)]
 pub struct Card {
     file: PathBuf,
@@ -137,11 +138,16 @@ impl Card {
 
     /// Copies a piece of the card into a file.
     fn take(&self, start: u64, length: u64, name: &str) -> Result<PathBuf> {
-        let file = self.desk.join(name);
+        // A test may read the card while the firmware does.
+        static PIECES: AtomicU64 = AtomicU64::new(0);
+        let file = self
+            .desk
+            .join(format!("{name}-{}", PIECES.fetch_add(1, Ordering::Relaxed)));
         run(Command::new("qemu-img")
             .args([
                 "convert",
                 "-q",
+                "--force-share",
                 "-O",
                 "raw",
                 "--image-opts",
@@ -202,6 +208,19 @@ impl Fat {
         let content = self.read(name)?;
         let text = content.map(String::from_utf8).transpose();
         text.with_context(|| format!("{name} is not text"))
+    }
+
+    /// The room that is left.
+    ///
+    /// # Errors
+    /// When this is no FAT.
+    pub fn free_bytes(&self) -> Result<usize> {
+        let listed = run(mtools("mdir").arg("-i").arg(&self.file).arg("::/")).ok()?;
+        let free = listed.lines().find_map(|line| line.strip_suffix(" bytes free"));
+        Ok(free
+            .context("mdir shows no free bytes")?
+            .replace(' ', "")
+            .parse()?)
     }
 
     fn write(&self, name: &str, content: &[u8]) -> Result<()> {

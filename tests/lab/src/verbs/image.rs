@@ -12,9 +12,12 @@ pub(super) mod raspi3b;
 mod rolling;
 mod shell;
 mod small;
+mod status;
+mod status_file;
 mod update;
 mod update_cuts;
 mod updating;
+mod wifi;
 
 use std::{
     fs,
@@ -45,6 +48,9 @@ pub struct Image {
     /// The image (.img, .img.zst or .img.xz) instead of the newest in target/image
     #[arg(long, value_name = "FILE")]
     image: Option<PathBuf>,
+    /// A bundle that the part raspi3b installs; it must be signed for the image
+    #[arg(long, value_name = "FILE")]
+    bundle: Option<PathBuf>,
     /// Keep each part's machines running until you press Enter
     #[arg(long)]
     keep: bool,
@@ -61,6 +67,10 @@ pub enum Part {
     Shell,
     /// Three cards written by Raspberry Pi Imager form a cluster; another user's card only joins when invited
     Imager,
+    /// A damaged root, a daemon that does not start and a missing cable each leave their cause in status.txt on the card
+    Status,
+    /// A simulated radio joins hostapd's networks; a wrong passphrase is named, and corrected on the card
+    Wifi,
     /// Power cuts during the first boot and later boots: the next boot succeeds
     Cuts,
     /// `bramble update` from A to B; a broken version rolls back, and a foreign signature is rejected
@@ -88,6 +98,8 @@ pub enum Part {
 pub(super) struct Task {
     /// A raw image.
     image: PathBuf,
+    /// The bundle for `raspi3b`.
+    bundle: Option<PathBuf>,
     keep: bool,
 }
 
@@ -96,6 +108,7 @@ impl Task {
     pub(super) fn of(image: &Path) -> Result<Self> {
         Ok(Task {
             image: raw_image(image, &repository().join("target/image/raw"))?,
+            bundle: None,
             keep: false,
         })
     }
@@ -114,6 +127,7 @@ impl Image {
             None => newest_or_built()?,
         };
         let task = &Task {
+            bundle: self.bundle,
             keep: self.keep,
             ..Task::of(&image)?
         };
@@ -130,6 +144,8 @@ impl Part {
             Part::Cluster => cluster::cluster(task, story),
             Part::Shell => shell::shell(task, story),
             Part::Imager => imager::imager(task, story),
+            Part::Status => status::status(task, story),
+            Part::Wifi => wifi::wifi(task, story),
             Part::Cuts => cuts::cuts(task, story),
             Part::Update => update::update(task, story),
             Part::UpdateUrl => update::update_url(task, story),
@@ -139,7 +155,7 @@ impl Part {
             Part::Rolling => rolling::rolling(task, story),
             Part::Small => small::small(task, story),
             Part::Home => home::home(task, story),
-            Part::Raspi3b => raspi3b::raspi3b(task, story),
+            Part::Raspi3b => raspi3b::raspi3b(task, task.bundle.as_deref(), story),
         }
     }
 }
