@@ -74,8 +74,9 @@ impl Release {
             // A published image must accept the bundle as it is.
             certificate: self.last.is_none().then_some(&certificate),
         };
-        // Raspberry Pi's kernel only boots in QEMU's Pi 3, which has no network.
+        // Raspberry Pi's kernel only boots in QEMU's Pi 3, which is too slow for the other tests.
         let for_boards = Task::of(&folder.join(format!("bramble-{version}.img.xz")))?;
+        let bundle_for_boards = folder.join("bramble.raucb");
         let image = Task::of(&folder.join(format!("bramble-{version}-debian.img.xz")))?;
         let last = Task::of(&self.last.map_or_else(image_of_last_release, Ok)?)?;
         if self.prepare {
@@ -85,7 +86,9 @@ impl Release {
             Story::new("over-release", |story| over_release(&last, &new, story)),
             Story::new("package", |_| run_service(new.program)),
             Story::new("boot", |story| boot::boot(&image, story)),
-            Story::new("raspi3b", |story| raspi3b::raspi3b(&for_boards, story)),
+            Story::new("raspi3b", |story| {
+                raspi3b::raspi3b(&for_boards, Some(&bundle_for_boards), story)
+            }),
             Story::new("cluster", |story| cluster::cluster(&image, story)),
         ];
         story::run_all(stories)
