@@ -52,7 +52,8 @@ status_details() {
         fi
         status_section "The daemon's last errors" 3 <"$status_run/daemon-errors"
         status_section 'The crash before this start' 6 <"$status_run/crash"
-        dmesg -r | sed -n 's/^<\([0-4]\|[89]\|1[0-2]\)>//p' | status_section "The kernel's last warnings" 10
+        # The initramfs leaves the watchdog running on purpose.
+        dmesg -r | sed -n '/watchdog did not stop/d; s/^<\([0-4]\|[89]\|1[0-2]\)>//p' | status_section "The kernel's last warnings" 10
     } 2>/dev/null | cut -c 1-200
 }
 
