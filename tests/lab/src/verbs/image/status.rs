@@ -114,7 +114,7 @@ fn keeps_address(machine: &Machine) -> Result<()> {
     prints(
         machine,
         "ip link set eth0 alias $RANDOM && cat /run/monitor",
-        "alias",
+        "eth0",
     )?;
     machine.plug_cable(false)?;
     machine.runs_for(Duration::from_secs(5))?;
