@@ -462,7 +462,7 @@ pub const SECOND_TIER: [&Part; 35] = [
     &Part {
         name: "image-debian13",
         covers: "The image is built and checked on Debian 13",
-        minutes: 10,
+        minutes: 9,
         needs: &[&IMAGE_BUILD],
         paths: &[&["image/build", "image/lib", "image/test"]],
         work: Work::Commands(&["image/test-debian13"]),
@@ -500,7 +500,7 @@ pub const SECOND_TIER: [&Part; 35] = [
     &Part {
         name: "image-status",
         covers: "A card tells why its board does not start, or has no network",
-        minutes: 15,
+        minutes: 16,
         needs: &[&IMAGE_BUILD],
         paths: &[SYSTEM],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only status"]),
@@ -508,7 +508,7 @@ pub const SECOND_TIER: [&Part; 35] = [
     &Part {
         name: "image-wifi",
         covers: "Wi-Fi with simulated radios: WPA2, mixed mode, a hashed key, a wrong password, a late access point",
-        minutes: 10,
+        minutes: 16,
         needs: &[&IMAGE_BUILD],
         paths: &[SYSTEM],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only wifi"]),
