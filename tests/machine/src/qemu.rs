@@ -262,9 +262,16 @@ pub(super) fn own_device_tree(hardware: Hardware, to: &Path) -> Result<()> {
 /// The LED is on the first pin of the machine's GPIO controller.
 fn add_led(tree: &str) -> Result<()> {
     let controller = call("fdtget", &[tree, "/pl061@9030000", "phandle"])?;
-    call("fdtput", &["-p", "-t", "s", tree, "/leds", "compatible", "gpio-leds"])?;
+    call(
+        "fdtput",
+        &["-p", "-t", "s", tree, "/leds", "compatible", "gpio-leds"],
+    )?;
     call("fdtput", &["-p", "-t", "s", tree, "/leds/led", "label", "ACT"])?;
-    call("fdtput", &["-t", "u", tree, "/leds/led", "gpios", controller.trim(), "0", "0"]).map(drop)
+    call(
+        "fdtput",
+        &["-t", "u", tree, "/leds/led", "gpios", controller.trim(), "0", "0"],
+    )
+    .map(drop)
 }
 
 /// Tells the kernel what the firmware chose, as the Pi's does.
