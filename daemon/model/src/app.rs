@@ -1,7 +1,7 @@
 //! Apps: the services or containers that an owner handles as one, with their volumes.
 //!
 //! An app's members are found by [`Service::app`]. The store has an [`App`] for each app with a version, and for any other app while its
-//! [`AppSpec`] is not the default, or it has had a rehearsal.
+//! [`AppSpec`] is not the default, or it has had a rehearsal or an unfinished restore.
 
 use crate::{Labels, Meta, Service, ServiceId, VolumeBackup, first_names};
 use serde::{Deserialize, Serialize};
@@ -35,6 +35,9 @@ pub struct App {
     pub board: Option<String>,
     /// The outcome of its rehearsals.
     pub rehearsals: Option<crate::Rehearsals>,
+    /// A restore that ended halfway, with its snapshots. The volumes may be of two moments: no task that mounts them starts, and no backup of
+    /// them is complete.
+    pub unfinished_restore: Option<crate::RestoreApp>,
 }
 
 /// The owner's wishes for an app.
@@ -55,6 +58,8 @@ pub enum AppWish {
     Stop,
     /// Gives the services their tasks again.
     Start,
+    /// The same after an unfinished restore, on the volumes as they are.
+    StartMixed,
     /// Ends the warning that the app would not survive the loss of a board.
     Unprotect,
 }
@@ -65,6 +70,7 @@ impl AppWish {
         match self {
             Self::Stop => "stop",
             Self::Start => "start",
+            Self::StartMixed => "start-mixed",
             Self::Unprotect => "unprotect",
         }
     }

@@ -1,7 +1,7 @@
 //! Operations: long work on volumes and apps that the leader advances step by step, and that outlives the client, the leader and the boards.
 //!
 //! ```text
-//!  running ── commit ──→ finishing ──→ done
+//!  running ── commit ──→ finishing ──→ done, incomplete
 //!     └─ a failure, or a user cancels ──→ undoing ──→ failed, cancelled
 //! ```
 //! The status names one [`Step`] at a time. The leader has a board perform it, and `plan` chooses the next step by the outcome. Clean-up steps for a
@@ -11,20 +11,21 @@ mod apps;
 mod backups;
 mod fire;
 mod rehearsals;
+mod status;
 mod step;
 mod system;
 
-pub use apps::{MoveApp, OperationParts, ProtectApp, RecoverApp};
+pub use apps::{MoveApp, OperationParts, ProtectApp, RecoverApp, RemoveApp};
 pub use backups::*;
 pub use fire::*;
 pub use rehearsals::*;
+pub use status::*;
 pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer, size_in_words};
 pub use system::*;
 
-use crate::{AppProgress, Meta, NodeId, OperationId, RestoreApp, ServiceId, UpdateApp};
+use crate::{Meta, NodeId, OperationId, RestoreApp, ServiceId, UpdateApp};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
-use std::fmt;
 
 /// An operation.
 #[skip_serializing_none]
@@ -49,6 +50,9 @@ pub struct Operation {
     /// The operation that this one is a part of.
     #[serde(default)]
     pub parent: Option<OperationId>,
+    /// The IDs of equal backups that were requested while this one waited. The API finds the operation by those too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub merged: Vec<OperationId>,
     /// True once a user has cancelled it. Without effect after the commit.
     #[serde(default)]
     pub cancel: bool,
@@ -70,6 +74,7 @@ impl Operation {
             title,
             is_automatic: false,
             parent: None,
+            merged: Vec::new(),
             cancel: false,
             status: OperationStatus::default(),
             progress: None,
@@ -86,6 +91,16 @@ impl Operation {
         {
             bundle.redact();
         }
+    }
+
+    /// True if this is the operation that a client has started with `id`.
+    pub fn has_id(&self, id: &OperationId) -> bool {
+        self.id == *id || self.merged.contains(id)
+    }
+
+    /// The time from which the current phase's timeouts count. A leader of 04db3721 does not record it.
+    pub fn phase_start(&self) -> crate::Timestamp {
+        self.status.phase_started_at.unwrap_or(self.meta.updated_at)
     }
 
     /// The part that is under way.
@@ -135,6 +150,8 @@ pub enum OperationSpec {
     ProtectApp(ProtectApp),
     /// Continues an app on another board, from its last backups.
     RecoverApp(RecoverApp),
+    /// Removes an app's services, containers, networks and mounted files. Its volumes stay.
+    RemoveApp(RemoveApp),
     /// Proves an app's last backup, by running a copy of the app on it.
     Rehearse(Rehearse),
     /// Replaces a replicated volume whose copies are all lost by its backup.
@@ -164,6 +181,7 @@ impl OperationSpec {
             | Self::MoveApp(_)
             | Self::ProtectApp(_)
             | Self::RecoverApp(_)
+            | Self::RemoveApp(_)
             | Self::Rehearse(_)
             | Self::RestoreCluster(_)
             | Self::UpdateSystem(_) => &[],
@@ -255,138 +273,4 @@ pub struct Replicate {
     pub node: NodeId,
     /// The size of the replicated volume, such as `8g`; by default it follows from the files.
     pub size: Option<String>,
-}
-
-/// How far an operation has come.
-#[skip_serializing_none]
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "PascalCase", default)]
-pub struct OperationStatus {
-    /// Its state.
-    pub state: OperationState,
-    /// The current phase; after a failure, the phase that failed.
-    pub phase: Phase,
-    /// The step that is being performed; none while the operation waits for the cluster.
-    pub step: Option<Step>,
-    /// Counts the steps. A board refuses a step if it has seen a later one.
-    pub step_number: u32,
-    /// Clean-up steps that are still to be performed, after the commit or a failure.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remaining: Vec<Step>,
-    /// The size of the volumes' files.
-    pub bytes: u64,
-    /// The standalone containers that ran when the operation stopped them.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub stopped: Vec<ServiceId>,
-    /// Of a backup: what was saved so far.
-    pub backup: Option<BackupStatus>,
-    /// Of an app's update or restore.
-    pub app: Option<Box<AppProgress>>,
-    /// Of an operation that has parts.
-    pub parts: Option<Box<OperationParts>>,
-    /// Of a rehearsal.
-    pub rehearsal: Option<Box<RehearsalProgress>>,
-    /// Of a cluster's restore.
-    pub recovery: Option<Box<Recovery>>,
-    /// Of a system update.
-    pub system: Option<Box<SystemProgress>>,
-    /// The reason for a failure. A restore that is done has one if files are lost.
-    pub error: Option<String>,
-    /// Results and warnings for the user, in order.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-}
-
-/// The state of an operation.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum OperationState {
-    /// Under way, and can still be undone.
-    #[default]
-    Running,
-    /// Committed: the boards clean up, and programs start.
-    Finishing,
-    /// Failed or cancelled: the boards restore what was before.
-    Undoing,
-    /// Ended well.
-    Done,
-    /// Ended with an error.
-    Failed,
-    /// Undone at a user's request, or because it was not needed any more.
-    Cancelled,
-}
-
-impl OperationState {
-    /// True of the final states.
-    pub fn has_ended(self) -> bool {
-        matches!(self, Self::Done | Self::Failed | Self::Cancelled)
-    }
-}
-
-impl fmt::Display for OperationState {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.pad(&format!("{self:?}").to_lowercase())
-    }
-}
-
-/// A phase of a running operation. Each kind of operation goes through some of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum Phase {
-    /// Not begun.
-    #[default]
-    Pending,
-    /// The board adds up the volumes' files.
-    Measuring,
-    /// The new board pulls the images.
-    Pulling,
-    /// A replicated volume is created.
-    Creating,
-    /// A replicated volume is opened.
-    Opening,
-    /// Files are copied while programs run.
-    Copying,
-    /// Programs are stopped.
-    Stopping,
-    /// The last changes are copied.
-    Syncing,
-    /// A replicated volume is closed.
-    Closing,
-    /// Tasks go to the new board.
-    Switching,
-    /// The backup repository is read back.
-    Checking,
-    /// Boards save their volumes.
-    Saving,
-    /// The leader saves the cluster itself.
-    #[serde(rename = "saving-cluster")]
-    SavingCluster,
-    /// Old backups are removed.
-    Pruning,
-    /// A board writes the files of a backup.
-    Restoring,
-    /// An app's update waits for its turn, a part for the other parts, or a restored cluster for its boards.
-    Queued,
-    /// An app's tasks are replaced, and have to keep running.
-    Watching,
-    /// An app goes back to its previous image.
-    #[serde(rename = "rolling-back")]
-    RollingBack,
-    /// Boards write a new system to their idle slots.
-    Writing,
-    /// Boards restart into a new system, one at a time.
-    Restarting,
-}
-
-impl fmt::Display for Phase {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::SavingCluster => out.pad("saving the cluster"),
-            Self::RollingBack => out.pad("rolling back"),
-            _ => out.pad(&format!("{self:?}").to_lowercase()),
-        }
-    }
 }

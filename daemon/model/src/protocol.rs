@@ -10,7 +10,7 @@ use crate::{Condition, ConditionKind, Node, NodeDescription};
 use serde::{Deserialize, Serialize};
 
 /// The output of `bramble --version`. `image/lib/bundle.sh` searches the daemon's binary for the part in brackets.
-pub const VERSION_LINE: &str = concat!(env!("CARGO_PKG_VERSION"), " (node protocol 3)");
+pub const VERSION_LINE: &str = concat!(env!("CARGO_PKG_VERSION"), " (node protocol 4)");
 /// The engine label with the version of Bramble's image. A board with another system lacks it.
 pub const SYSTEM_LABEL: &str = "bramble.system";
 /// The engine label of a board whose system is on trial, and may be rolled back.
@@ -27,10 +27,12 @@ impl Protocol {
     pub const V1: Self = Self(1);
     /// Release 97078229, with the store formats up to 9.
     pub const V2: Self = Self(2);
-    /// Adds apps, and the operations on a whole app; backups at one moment across boards, rehearsals, the restore of a cluster and system updates: store format 10.
+    /// Release 04db3721. Adds apps, and the operations on a whole app; backups at one moment across boards, rehearsals, the restore of a cluster and system updates: store format 10.
     pub const V3: Self = Self(3);
+    /// Adds backup steps that outlive their connection, incomplete operations and the removal of an app: store format 11.
+    pub const V4: Self = Self(4);
     /// The version of this release.
-    pub const CURRENT: Self = Self::V3;
+    pub const CURRENT: Self = Self::V4;
 
     /// The version in a message's field, which is 0 if the sender has none.
     pub fn announced(field: u32) -> Self {

@@ -5,7 +5,7 @@ use model::{OperationId, ServiceId, Step, StepEvent};
 use std::collections::BTreeMap;
 
 impl Manager {
-    /// The current steps that have no outcome yet, by operation and number; none unless this manager leads.
+    /// The admitted steps that have no outcome yet, by operation and number; none unless this manager leads.
     pub fn open_steps(&self) -> BTreeMap<(OperationId, u32), Step> {
         let reports = self.inner.reported.reports();
         let view = self.store().view();
@@ -13,7 +13,10 @@ impl Manager {
             .operations()
             .filter(|_| reports.leader.is_some())
             .filter_map(|operation| {
-                let (number, step) = (operation.status.step_number, operation.status.step.clone()?);
+                let (number, step) = (
+                    operation.status.step_number,
+                    operation.status.admitted_step()?.clone(),
+                );
                 let report = reports
                     .steps
                     .get(&operation.id)

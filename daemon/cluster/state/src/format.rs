@@ -2,7 +2,8 @@
 
 use crate::{Object, View};
 use model::{
-    Action, BackupPlace, BackupStep, ClusterKeys, Node, NodeRole, Operation, OperationSpec, Protocol,
+    Action, BackupPlace, BackupStep, ClusterKeys, Node, NodeRole, Operation, OperationSpec, OperationState,
+    Protocol,
 };
 use std::sync::Arc;
 
@@ -29,10 +30,12 @@ pub enum Format {
     Upkeep = 9,
     /// Adds apps, the operations on a whole app or cluster, the second place of backups, and the devices of the VPN.
     Apps = 10,
+    /// Adds incomplete operations, the removal of an app, and an app's unfinished restore.
+    Claims = 11,
 }
 
 impl Format {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::First,
         Self::ReplicatedVolumes,
         Self::Operations,
@@ -42,6 +45,7 @@ impl Format {
         Self::Certificates,
         Self::Upkeep,
         Self::Apps,
+        Self::Claims,
     ];
 
     /// The format with this version byte; none if a later release wrote the byte.
@@ -68,6 +72,7 @@ impl Format {
             | Self::Certificates
             | Self::Upkeep => Protocol::V2,
             Self::Apps => Protocol::V3,
+            Self::Claims => Protocol::V4,
         };
         node.protocol() >= since && !node.description.is_on_trial()
     }
@@ -78,6 +83,11 @@ fn has_replaced_keys(keys: &ClusterKeys) -> bool {
 }
 
 fn format_of_operation(operation: &Operation) -> Format {
+    if matches!(operation.spec, OperationSpec::RemoveApp(_))
+        || operation.status.state == OperationState::Incomplete
+    {
+        return Format::Claims;
+    }
     let progress = operation.status.app.as_ref();
     let is_of_later_kind = match &operation.spec {
         OperationSpec::Rehearse(_)
@@ -120,6 +130,7 @@ impl Object {
             Self::Service(service) if service.has_port_ranges() => Format::PortRanges,
             Self::Task(task) if task.has_port_ranges() => Format::PortRanges,
             Self::Operation(operation) => format_of_operation(operation),
+            Self::App(app) if app.unfinished_restore.is_some() => Format::Claims,
             _ => self.key().format(),
         }
     }
@@ -134,6 +145,9 @@ impl View {
                 .is_some_and(has_replaced_keys)
                 .then_some(Format::ReplacedKeys),
             (self.with_port_ranges > 0).then_some(Format::PortRanges),
+            self.apps()
+                .any(|app| app.unfinished_restore.is_some())
+                .then_some(Format::Claims),
         ];
         of_operations
             .chain(of_fields.into_iter().flatten())

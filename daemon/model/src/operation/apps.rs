@@ -1,6 +1,6 @@
 //! Operations on a whole app. Each consists of operations on volumes, its parts, which run one after another.
 
-use crate::{NodeId, OperationId, OperationSpec};
+use crate::{NodeId, OperationId, OperationSpec, ServiceId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
@@ -45,6 +45,17 @@ pub struct RecoverApp {
     pub snapshots: Vec<String>,
 }
 
+/// The removal of an app, a stack or a project of `docker compose`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct RemoveApp {
+    /// The app's name.
+    pub app: String,
+    /// True if its versions and secrets are removed too.
+    pub forget: bool,
+}
+
 /// The parts of an operation that have not ended.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,4 +66,7 @@ pub struct OperationParts {
     pub current: Option<OperationId>,
     /// The parts that follow, in order.
     pub remaining: Vec<OperationSpec>,
+    /// Of a protection: the constraints for a board that it has taken from each service. Its undo gives them back.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unpinned: BTreeMap<ServiceId, Vec<String>>,
 }

@@ -250,6 +250,4 @@ pub struct BackupStatus {
     /// The volumes that each board has saved in those steps.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub done: BTreeMap<NodeId, Vec<String>>,
-    /// The steps that were repeated because a board was away.
-    pub retries: u32,
 }

@@ -69,6 +69,8 @@ pub enum Action {
     RemoveVolumes(Vec<String>),
     /// Removes these nodes from the cluster, unless they are up.
     RemoveNodes(Vec<NodeId>),
+    /// Removes those of an app's objects that still exist.
+    RemoveApp(crate::RemoveApp),
     /// Works on the board's system.
     System(SystemStep),
     /// Copies the files of a disk that the volume still lacks.

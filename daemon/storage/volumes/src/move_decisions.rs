@@ -81,7 +81,7 @@ pub fn commits_alone(
     };
     let mut nodes = status.remaining.iter().filter_map(|step| step.node.as_ref());
     let is_tracked = !status.state.has_ended() || nodes.any(|node| node.as_str() == own_node);
-    (!is_tracked).then_some(status.state == OperationState::Done)
+    (!is_tracked).then_some(status.state.is_committed())
 }
 
 #[cfg(test)]
