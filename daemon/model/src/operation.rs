@@ -117,10 +117,14 @@ impl Operation {
             .chain(others.map(|other| &other.service))
     }
 
+    /// True until the operation has ended, and again while a board that has returned cleans up.
+    pub fn is_active(&self) -> bool {
+        !self.status.state.has_ended() || self.status.step.is_some()
+    }
+
     /// True while no other operation may work on the volume.
     pub fn locks(&self, volume: &str) -> bool {
-        let is_busy = !self.status.state.has_ended() || self.status.step.is_some();
-        is_busy && self.spec.volumes().iter().any(|name| name == volume)
+        self.is_active() && self.spec.volumes().iter().any(|name| name == volume)
     }
 }
 

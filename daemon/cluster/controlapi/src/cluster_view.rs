@@ -156,6 +156,9 @@ impl ClusterView {
     }
 
     fn progress(&self, operation: &Operation) -> Option<Progress> {
+        if let Some(waiting) = &operation.status.waiting {
+            return Some(Progress::message(&waiting.message));
+        }
         if let Some(part) = operation.current_part().and_then(|id| self.view.operation(id)) {
             return self
                 .progress(part)

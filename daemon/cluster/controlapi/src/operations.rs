@@ -2,7 +2,7 @@
 
 use crate::volumes;
 use model::errdefs::Error;
-use model::{Operation, OperationId, OperationSpec, OperationState, Timestamp, is_id};
+use model::{Operation, OperationId, OperationSpec, OperationState, Phase, Timestamp, is_id};
 use plan::Reports;
 use rand::Rng;
 use state::{Transaction, View};
@@ -11,8 +11,11 @@ use state::{Transaction, View};
 const MAX_RUNNING: usize = 32;
 /// Volumes of one operation.
 const MAX_VOLUMES: usize = 256;
+/// Requests that are merged into one operation.
+const MAX_MERGED: usize = 64;
 
-/// Starts an operation with this ID. A no-op if it exists: an earlier leader created it but could not reply.
+/// Starts an operation with this ID. A no-op if it exists: an earlier leader created it but could not reply. A backup is merged into an
+/// equal backup that is queued.
 ///
 /// # Errors
 /// [`Error`] if it can't be carried out as things are.
@@ -24,7 +27,7 @@ pub fn create(
     rng: &mut impl Rng,
 ) -> Result<Transaction, Error> {
     let mut transaction = Transaction::new();
-    if view.operation(id).is_some() {
+    if view.operations().any(|one| one.has_id(id)) {
         return Ok(transaction);
     }
     if !is_id(id.as_str()) {
@@ -33,6 +36,14 @@ pub fn create(
         ));
     }
     check_volumes(spec)?;
+    let title = plan::check_operation(view, reports, spec, now, rng).map_err(Error::Conflict)?;
+    let equal = plan::equal_operation(view, reports, spec, now, rng).and_then(|equal| view.operation(&equal));
+    if let Some(equal) = equal.filter(|equal| equal.merged.len() < MAX_MERGED) {
+        let mut operation = Operation::clone(equal);
+        operation.merged.push(id.clone());
+        transaction.update(operation);
+        return Ok(transaction);
+    }
     if view
         .operations()
         .filter(|one| !one.status.state.has_ended())
@@ -43,7 +54,6 @@ pub fn create(
             "{MAX_RUNNING} operations are already running: wait for some to finish (bramble operation ls)"
         )));
     }
-    let title = plan::check_operation(view, reports, spec, now, rng).map_err(Error::Conflict)?;
     check_replicated_moves(view, reports, spec, now, rng)?;
     transaction.create(Operation::new(id.clone(), spec.clone(), title, now));
     Ok(transaction)
@@ -97,22 +107,20 @@ fn check_volumes(spec: &OperationSpec) -> Result<(), Error> {
 /// # Errors
 /// [`Error`] if there is none, or it is past its commit.
 pub fn cancel(view: &View, id: &OperationId, now: Timestamp) -> Result<Transaction, Error> {
-    let old = view.operation(id);
+    let old = view.operations().find(|one| one.has_id(id));
     let old = old.ok_or_else(|| Error::not_found(format!("operation {id}")))?;
     let mut transaction = Transaction::new();
-    match old.status.state {
-        OperationState::Running if !old.cancel => {
-            let mut operation = (**old).clone();
-            (operation.cancel, operation.meta.updated_at) = (true, now);
-            transaction.update(operation);
-        }
-        OperationState::Finishing | OperationState::Done => {
-            let title = &old.title;
-            return Err(Error::Conflict(format!(
-                "\"{title}\" has taken effect and can no longer be cancelled"
-            )));
-        }
-        _ => {}
+    let is_running = old.status.state == OperationState::Running;
+    if old.status.state.is_committed() || is_running && old.status.phase == Phase::Removing {
+        let title = &old.title;
+        return Err(Error::Conflict(format!(
+            "\"{title}\" has taken effect and can no longer be cancelled"
+        )));
+    }
+    if is_running && !old.cancel {
+        let mut operation = (**old).clone();
+        (operation.cancel, operation.meta.updated_at) = (true, now);
+        transaction.update(operation);
     }
     Ok(transaction)
 }

@@ -15,15 +15,26 @@ fn parse(constraint: &str) -> Option<(&str, &str)> {
     Some((key.trim(), value.trim())).filter(|(key, _)| [HOSTNAME, ID].contains(key))
 }
 
-fn all(service: &Service) -> impl Iterator<Item = (&str, &str)> {
+fn constraints(service: &Service) -> impl Iterator<Item = &String> {
     let placement = service.spec.task_template.placement.iter();
-    let constraints = placement.flat_map(|placement| placement.constraints.iter().flatten());
-    constraints.filter_map(|constraint| parse(constraint))
+    placement.flat_map(|placement| placement.constraints.iter().flatten())
+}
+
+fn all(service: &Service) -> impl Iterator<Item = (&str, &str)> {
+    constraints(service).filter_map(|constraint| parse(constraint))
 }
 
 /// The host names and ids that a service's constraints ask for.
 pub(crate) fn boards(service: &Service) -> impl Iterator<Item = &str> {
     all(service).map(|(_, board)| board)
+}
+
+/// A service's constraints for a board, as they are written.
+pub(crate) fn pins(service: &Service) -> Vec<String> {
+    constraints(service)
+        .filter(|constraint| parse(constraint).is_some())
+        .cloned()
+        .collect()
 }
 
 /// The host name that a service's constraints ask for.
@@ -68,10 +79,27 @@ pub(crate) fn retarget_service(
     is_old: &dyn Fn(&str) -> bool,
     to: Option<&Node>,
 ) {
+    edit_placement(draft, id, &|placement| retarget(placement, is_old, to));
+}
+
+/// Gives a service its constraints for a board back, unless a user has given it others.
+pub(crate) fn pin_service(draft: &mut Draft<'_>, id: &ServiceId, pins: &[String]) {
+    edit_placement(draft, id, &|placement| {
+        let constraints = placement
+            .get_or_insert_default()
+            .constraints
+            .get_or_insert_default();
+        if constraints.iter().all(|constraint| parse(constraint).is_none()) {
+            constraints.extend_from_slice(pins);
+        }
+    });
+}
+
+fn edit_placement(draft: &mut Draft<'_>, id: &ServiceId, change: &dyn Fn(&mut Option<Placement>)) {
     let edits = draft.edits();
     draft.edit_service(id, |service| {
         for spec in service.previous_spec.iter_mut().chain([&mut service.spec]) {
-            retarget(&mut spec.task_template.placement, is_old, to);
+            change(&mut spec.task_template.placement);
         }
     });
     if draft.edits() != edits

@@ -3,11 +3,13 @@
 
 use crate::draft::{Draft, Subject};
 use crate::new_task::iteration;
+use crate::operations::stops;
 use crate::slots::Slot;
 use model::errdefs::Reason;
 use model::{Service, ServiceSpec, TaskState, Timestamp};
 use spec::LabelOptions;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// A dependency of a service that is not met yet.
 pub(crate) struct Unmet {
@@ -113,6 +115,32 @@ pub fn dependency_cycle(others: &[&ServiceSpec], spec: &ServiceSpec) -> Option<V
     None
 }
 
+/// The services that depend on this service, directly or not. A service in a cycle has none, so that no stop waits for itself.
+pub(crate) fn dependants(draft: &Draft<'_>, service: &Service) -> Vec<Arc<Service>> {
+    let services = draft.services();
+    let specs: Vec<&ServiceSpec> = services.iter().map(|service| &service.spec).collect();
+    let mut candidates: Vec<&Arc<Service>> = services.iter().collect();
+    let (mut found, mut unvisited) = (Vec::new(), vec![&service.spec.name]);
+    while let Some(name) = unvisited.pop() {
+        let needs = |other: &mut &Arc<Service>| {
+            let options = draft.label_options(&other.id);
+            let mut needed = options
+                .depends_on
+                .iter()
+                .filter_map(|one| find(&specs, &other.spec, one));
+            needed.any(|needed| needed.name == *name)
+        };
+        for other in candidates.extract_if(.., needs) {
+            if other.id == service.id {
+                return Vec::new();
+            }
+            unvisited.push(&other.spec.name);
+            found.push(other.clone());
+        }
+    }
+    found
+}
+
 /// Resolves a dependency's name: first within the service's own stack, then as an exact name.
 fn find<'a>(all: &[&'a ServiceSpec], of: &ServiceSpec, name: &str) -> Option<&'a ServiceSpec> {
     let in_stack =
@@ -125,7 +153,10 @@ fn find<'a>(all: &[&'a ServiceSpec], of: &ServiceSpec, name: &str) -> Option<&'a
 
 fn runs_since(draft: &Draft<'_>, service: &Service) -> Option<Timestamp> {
     let running = draft.tasks_of(&service.id).filter(|task| {
-        task.is_wanted() && task.status.state == TaskState::Running && !draft.is_stopped(task)
+        task.is_wanted()
+            && task.status.state == TaskState::Running
+            && !draft.is_stopped(task)
+            && !stops::is_about_to_stop(draft, task)
     });
     running.map(|task| task.status.timestamp).min()
 }

@@ -165,7 +165,7 @@ fn programs_wait_for_what_did_not_come_back() {
     home.back_up_all();
     home.unreadable = Some("rows");
     let id = home.burn_down(["board-1", "board-2"]);
-    home.follow(&id).unwrap();
+    assert!(home.follow(&id).unwrap_err().starts_with("incomplete"));
     home.pass(30);
     let notes = notes(home, &id);
     for part in [
@@ -177,4 +177,14 @@ fn programs_wait_for_what_did_not_come_back() {
     }
     assert!(home.running("sync").is_empty() && home.running("shop_db").is_empty());
     assert!(home.is_told("waits-for-data") && home.is_told(&format!("bramble app continue {APP}")));
+}
+
+#[test]
+fn a_restore_without_room_for_a_volume_is_incomplete() {
+    let home = &mut Home::new(1, Some(1));
+    home.back_up_all();
+    home.simulated.disks.room = 0;
+    let id = home.burn_down(["board-1", "board-2"]);
+    assert!(home.follow(&id).unwrap_err().starts_with("incomplete"));
+    assert!(notes(home, &id).contains("no board has room"));
 }

@@ -21,6 +21,7 @@ mod scenarios;
 mod simulated;
 mod simulation;
 mod system_updates;
+mod turns;
 mod updates;
 mod volumes;
 mod whole_apps;

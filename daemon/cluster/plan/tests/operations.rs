@@ -11,11 +11,14 @@ const MINUTE: SignedDuration = SignedDuration::from_mins(1);
 enum Fault {
     Leader,
     Cancel,
+    /// Both boards lose power for half a minute.
+    Restart,
     /// These boards lose power, and return after the operation has ended without them.
     Boards(&'static [usize]),
 }
 
-const FAULTS: [Fault; 5] = [
+const FAULTS: [Fault; 6] = [
+    Fault::Restart,
     Fault::Leader,
     Fault::Cancel,
     Fault::Boards(&[1]),
@@ -76,11 +79,17 @@ fn with_every_fault(spec: &OperationSpec, check: impl Fn(&SimulatedCluster, Oper
                 let is_refused = disks::cancel(&mut simulated).is_err();
                 assert_eq!(is_refused, before.state != OperationState::Running);
             }
+            Fault::Restart => {
+                for state in [NodeState::Down, NodeState::Ready] {
+                    (1..=2).for_each(|board| simulated.board_is(board, state));
+                    simulated.pass(SECOND * 30);
+                }
+            }
             Fault::Boards(boards) => {
                 boards
                     .iter()
                     .for_each(|board| simulated.board_is(*board, NodeState::Down));
-                simulated.pass(MINUTE * 5);
+                simulated.pass(MINUTE * 11);
                 assert!(status(&simulated).state.has_ended(), "{fault:?} in {before:?}");
                 simulated.new_leader();
                 boards
@@ -93,7 +102,7 @@ fn with_every_fault(spec: &OperationSpec, check: impl Fn(&SimulatedCluster, Oper
         println!("{fault:?} in {} {}: {}", before.state, before.phase, after.state);
         assert!(after.state.has_ended() && after.remaining.is_empty(), "{after:?}");
         assert!(simulated.disks.held.is_empty());
-        if matches!(fault, Fault::Leader) || before.state != OperationState::Running {
+        if matches!(fault, Fault::Leader | Fault::Restart) || before.state != OperationState::Running {
             assert_eq!(after.state, OperationState::Done);
         }
         check(&simulated, after.state);

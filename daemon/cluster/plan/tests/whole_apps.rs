@@ -1,7 +1,7 @@
 //! Apps as objects, and the operations on a whole app. `owner` has their random orders.
 
 use crate::owner::home::{APP, Home, SERVICES, move_to, protection};
-use crate::simulated::{disks, node_id, spec};
+use crate::simulated::{node_id, spec};
 use model::*;
 use state::{Format, Transaction};
 
@@ -155,10 +155,7 @@ fn a_cancelled_or_failed_move_ends_with_its_part() {
         tasks.iter().all(|task| task.status.state != TaskState::Running),
         "a stopped program is shown as running"
     );
-    disks::request(&mut home.simulated, |one| {
-        controlapi::operations::cancel(&one.view, &id, one.now)
-    })
-    .unwrap();
+    home.cancel(&id).unwrap();
     assert!(home.follow(&id).unwrap_err().starts_with("cancelled"));
     assert!(home.simulated.disks.held.is_empty());
     home.simulated.disks.full.insert(node_id(1));
@@ -212,10 +209,7 @@ fn an_app_runs_while_its_volumes_are_copied_and_stops_once_for_all_of_them() {
     home.simulated.disks.stalled = Some(Phase::Syncing);
     home.pass(20);
     assert_eq!((in_phase(home, Phase::Syncing), running(home)), (2, [0; 3]));
-    disks::request(&mut home.simulated, |one| {
-        controlapi::operations::cancel(&one.view, &id, one.now)
-    })
-    .unwrap();
+    home.cancel(&id).unwrap();
     assert!(home.follow(&id).unwrap_err().starts_with("cancelled"));
     home.until_running();
     assert!(home.simulated.disks.held.is_empty() && home.simulated.view.volumes().next().is_none());
@@ -333,10 +327,9 @@ fn a_restore_that_ends_halfway_leaves_the_app_stopped() {
     home.unreadable = Some("photos");
     home.carry_out(&home.offered_restore()).unwrap_err();
     home.pass(15);
-    assert!(home.status().app.spec.is_stopped && home.running("shop_db").is_empty());
+    assert!(home.status().app.unfinished_restore.is_some() && home.running("shop_db").is_empty());
     home.unreadable = None;
     home.carry_out(&home.offered_restore()).unwrap();
-    home.wish(AppWish::Start).unwrap();
     home.until_running();
     assert!(home.migrated.is_empty());
 }

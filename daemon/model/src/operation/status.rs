@@ -27,7 +27,7 @@ pub struct OperationStatus {
     pub step: Option<Step>,
     /// Counts the steps. A board refuses a step if it has seen a later one.
     pub step_number: u32,
-    /// The number of steps that were repeated because a board was away.
+    /// The number of times that the operation has gone on after a board was away.
     pub retries: u32,
     /// Clean-up steps that are still to be performed, after the commit or a failure.
     #[serde(skip_serializing_if = "Vec::is_empty")]

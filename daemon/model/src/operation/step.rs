@@ -32,6 +32,43 @@ impl Step {
     pub fn on_leader(action: Action) -> Self {
         Self { node: None, action }
     }
+
+    /// The boards that do the step's work; none if the leader does it alone.
+    pub fn boards(&self) -> Vec<NodeId> {
+        match &self.action {
+            Action::Backup(BackupStep::SaveTogether(shares)) => {
+                shares.iter().map(|(node, _)| node.clone()).collect()
+            }
+            _ => self.node.iter().cloned().collect(),
+        }
+    }
+
+    /// The step that stops this one and takes back what it has staged, however far it got.
+    pub fn undo(&self) -> Option<Self> {
+        let action = match &self.action {
+            Action::Copy(_)
+            | Action::Stop(_)
+            | Action::Sync(_)
+            | Action::Import(_)
+            | Action::Backup(BackupStep::Restore { .. }) => Action::Settle { committed: false },
+            Action::CreateReplicated(id, _) => Action::RemoveReplicated(id.clone()),
+            Action::StartRehearsal => Action::EndRehearsal,
+            // Images, snapshots and a written idle slot do no harm.
+            Action::Measure(_) | Action::Pull(_) | Action::Backup(_) | Action::System(_) => return None,
+            // These only go forward.
+            Action::Settle { .. }
+            | Action::Start(_)
+            | Action::RemoveReplicated(_)
+            | Action::EndRehearsal
+            | Action::RemoveVolumes(_)
+            | Action::RemoveNodes(_)
+            | Action::RemoveApp(_) => return None,
+        };
+        Some(Self {
+            node: self.node.clone(),
+            action,
+        })
+    }
 }
 
 /// The work of a step.

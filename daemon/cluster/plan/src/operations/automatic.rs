@@ -3,7 +3,7 @@
 //! The task keeps running while its files are copied. If no board can take the files, the task stops, and its replacement reports why
 //! it is waiting.
 
-use super::{followers, lock_holder, moves};
+use super::{claims, followers, moves};
 use crate::constraint_enforcer::can_hold;
 use crate::draft;
 use crate::draft::{Draft, Subject, takes_tasks};
@@ -159,9 +159,7 @@ pub(crate) fn plan_move(draft: &Draft<'_>, task: &Task, binding: &Binding) -> Re
         ..Move::default()
     };
     let tasks = add_related(draft, &mut spec);
-    if let Some((_, other)) = lock_holder(draft, &spec.volumes) {
-        return Err(Obstacle::Busy(other.title.clone()));
-    }
+    claims::check_volumes(draft, &spec.volumes).map_err(|conflict| Obstacle::Busy(conflict.title))?;
     for task in tasks.iter().chain([task]) {
         if let Some(folder) = Binding::of(draft, task)
             .required

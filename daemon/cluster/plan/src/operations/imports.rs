@@ -1,8 +1,9 @@
-//! The copy of a disk's files into a volume, in one step on the board that has both.
+//! The copy of a disk's files into a volume, in one step on the board that has both. After a failure the files that have arrived stay, so that
+//! another import goes on from there.
 
-use super::{Next, Outcome, check_managers, older_release, present};
+use super::{Failure, Next, Outcome, check_managers, present};
 use crate::draft::Draft;
-use model::{Action, Import, Operation, Phase, Protocol, Step};
+use model::{Action, Import, Operation, Phase, Step};
 use state::Format;
 
 pub(super) fn check(draft: &Draft<'_>, spec: &Import) -> Result<String, String> {
@@ -10,13 +11,10 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Import) -> Result<String, String> 
     model::check_volume_name(&spec.volume)?;
     let node = present(draft, &spec.node)?;
     let board = &node.description.hostname;
-    if node.protocol() < Protocol::V3 {
-        return Err(older_release(board));
-    }
     Ok(format!("copy files from a disk of {board} into {}", spec.volume))
 }
 
-pub(super) fn next(operation: &Operation, spec: Import, outcome: Option<Outcome>) -> Result<Next, String> {
+pub(super) fn next(operation: &Operation, spec: Import, outcome: Option<Outcome>) -> Result<Next, Failure> {
     if operation.status.phase == Phase::Pending {
         let step = Step::on(&spec.node.clone(), Action::Import(spec));
         return Ok(Next::Phase(Phase::Copying, Some(step)));
@@ -24,9 +22,4 @@ pub(super) fn next(operation: &Operation, spec: Import, outcome: Option<Outcome>
     outcome.map_or(Ok(Next::Wait), |outcome| {
         outcome.map(|_| Next::Finish(Vec::new()))
     })
-}
-
-/// A later step stops the copy. The files that have arrived stay, so that another import goes on from there.
-pub(super) fn undo(spec: &Import) -> Vec<Step> {
-    vec![Step::on(&spec.node, Action::Settle { committed: false })]
 }

@@ -6,7 +6,7 @@
 //! The lost volume stays until the commit, so its users wait, and a board that returns in time cancels the restore.
 
 use super::replicate::{self, new_volume, volume_id};
-use super::{Next, Outcome, add_note, backups, check_managers, present};
+use super::{Failure, Next, Outcome, absence, backups, check_managers, present, restores};
 use crate::apps::data::is_gone;
 use crate::constraint_enforcer::can_hold;
 use crate::draft::{Draft, takes_tasks};
@@ -84,7 +84,7 @@ pub(super) fn next(
     operation: &mut Operation,
     spec: &RestoreLost,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     let (old, name) = (lost(draft, spec)?, restoring_name(&volume_id(operation)));
     if operation.status.phase == Phase::Pending {
         operation.spec = OperationSpec::RestoreLost(RestoreLost {
@@ -100,7 +100,7 @@ pub(super) fn next(
         );
         return Ok(Next::Phase(Phase::Creating, Some(Step::on_leader(create))));
     }
-    present(draft, &spec.node)?;
+    absence::check_not_lost(draft, &spec.node)?;
     Ok(match (operation.status.phase, outcome.transpose()?) {
         (Phase::Opening, _) if replicate::open(draft, operation, &spec.node)? => {
             let restore = Restore {
@@ -123,12 +123,7 @@ pub(super) fn next(
         (_, None) => Next::Wait,
         (Phase::Creating, Some(_)) => Next::Phase(Phase::Opening, None),
         (_, Some(output)) => {
-            if !output.backup.failures.is_empty() {
-                add_note(
-                    &mut operation.status,
-                    format!("{} is missing files because its backup is damaged", spec.volume),
-                );
-            }
+            restores::note_damage(operation, &spec.volume, &output.backup);
             Next::Phase(Phase::Closing, None)
         }
     })
@@ -140,7 +135,7 @@ fn commit(
     operation: &Operation,
     spec: &RestoreLost,
     lost: &ReplicatedVolume,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     let filled = new_volume(draft, operation)?;
     if filled.writer.is_some() || filled.closing.is_some() {
         return replicate::wait_for_device(draft, operation, &spec.node, "close").map(|()| Next::Wait);

@@ -1,14 +1,19 @@
-//! The state machine shared by all operations. Each kind has a rule that chooses the next step, and the steps that undo its work.
+//! Operations. Each kind has a rule that chooses the next step, and the steps that undo its work. All kinds share the state machine
+//! ([`lifecycle`]), the exclusion ([`claims`]), the wait for a board ([`absence`]) and the way in which apps are stopped ([`stops`]).
 //!
 //! A rule commits by changing other objects and returning [`Next::Finish`]: `plan` stops there, so the commit is one transaction.
 //! Before the commit, an operation can be undone at any point; after it, only clean-up steps remain.
 
+mod absence;
 mod apps;
 pub(crate) mod automatic;
 mod backups;
+mod claims;
+mod failure;
 mod fire;
 mod followers;
 mod imports;
+mod lifecycle;
 mod lost_volumes;
 mod moves;
 mod opening;
@@ -16,22 +21,24 @@ mod rehearsals;
 mod replicate;
 mod replicated_moves;
 mod restores;
+pub(crate) mod stops;
 mod system;
+mod unfinished_restores;
 mod updates;
 
 pub use backups::volumes_saved_by;
 pub use fire::{Fire, after_fire, place_volumes};
 pub(crate) use opening::opens;
 pub use rehearsals::{RehearsalCopy, rehearsal_copy};
-pub(crate) use updates::hold::holds;
 pub use updates::image_updates;
 
 use crate::draft::{Draft, Subject};
 use crate::{Reason, Reports};
-use jiff::SignedDuration;
+use claims::Conflict;
+use failure::Failure;
 use model::{
-    Node, NodeId, NodeState, Operation, OperationSpec, OperationState, OperationStatus, Phase, Step,
-    StepEvent, StepOutput, Task, TaskState, Timestamp,
+    Node, NodeId, NodeState, Operation, OperationId, OperationSpec, OperationStatus, Phase, Protocol, Step,
+    StepOutput, Timestamp,
 };
 use rand::Rng;
 use state::{Format, View};
@@ -41,11 +48,9 @@ use std::sync::Arc;
 const HISTORY: usize = 50;
 /// Notes that an operation keeps.
 const MAX_NOTES: usize = 200;
-/// The time for which a finishing operation waits for its services to run.
-const START_TIMEOUT: SignedDuration = SignedDuration::from_mins(2);
 
 /// The outcome of a step: its output, or the reason why it failed.
-type Outcome = Result<StepOutput, String>;
+type Outcome = Result<StepOutput, Failure>;
 
 /// A rule's decision about a running operation. An error fails the operation.
 enum Next {
@@ -59,7 +64,7 @@ enum Next {
 }
 
 /// `outcome`: that of the current step, once it has one.
-fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcome>) -> Result<Next, String> {
+fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcome>) -> Result<Next, Failure> {
     match operation.spec.clone() {
         OperationSpec::Import(spec) => imports::next(operation, spec, outcome),
         OperationSpec::Move(spec) => moves::next(draft, operation, &spec, outcome),
@@ -74,16 +79,16 @@ fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcom
         OperationSpec::Restore(spec) => restores::next(draft, operation, &spec, outcome),
         OperationSpec::UpdateApp(spec) => updates::update::next(draft, operation, &spec, outcome),
         OperationSpec::RestoreApp(spec) => updates::restore::next(draft, operation, &spec, outcome),
+        OperationSpec::RemoveApp(spec) => apps::remove::next(draft, operation, spec, outcome),
         OperationSpec::MoveApp(_) | OperationSpec::ProtectApp(_) | OperationSpec::RecoverApp(_) => {
             apps::next(draft, operation)
         }
     }
 }
 
-/// Undoes an operation's changes in the store, and returns the steps that undo those on boards.
+/// Undoes an operation's changes in the store, and returns the steps that undo its earlier steps. The current step has [`Step::undo`].
 fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
     match &operation.spec.clone() {
-        OperationSpec::Import(spec) => imports::undo(spec),
         OperationSpec::Move(spec) => moves::undo(draft, operation.status.phase, spec),
         OperationSpec::MoveReplicated(spec) => replicated_moves::undo(draft, spec),
         OperationSpec::Replicate(spec) => replicate::undo(operation, spec),
@@ -92,7 +97,6 @@ fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
             Vec::new()
         }
         OperationSpec::UpdateSystem(spec) => system::undo(draft, operation, spec),
-        OperationSpec::Restore(_) => restores::settle(operation, false),
         OperationSpec::Rehearse(spec) => rehearsals::undo(draft, operation, spec),
         OperationSpec::RestoreLost(_) => lost_volumes::undo(operation),
         OperationSpec::RestoreCluster(_) => {
@@ -107,7 +111,15 @@ fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
             updates::restore::undo(draft, operation, spec);
             Vec::new()
         }
-        OperationSpec::MoveApp(_) | OperationSpec::ProtectApp(_) | OperationSpec::RecoverApp(_) => Vec::new(),
+        OperationSpec::ProtectApp(_) => {
+            apps::protect::undo(draft, operation);
+            Vec::new()
+        }
+        OperationSpec::Import(_)
+        | OperationSpec::Restore(_)
+        | OperationSpec::MoveApp(_)
+        | OperationSpec::RecoverApp(_)
+        | OperationSpec::RemoveApp(_) => Vec::new(),
     }
 }
 
@@ -125,14 +137,25 @@ pub fn check_operation(
     check_spec(&Draft::new(view, reports, now, rng), spec)
 }
 
+/// A backup that waits for its turn, and will save all that a new operation with this spec would.
+pub fn equal_operation(
+    view: &View,
+    reports: &Reports,
+    spec: &OperationSpec,
+    now: Timestamp,
+    rng: &mut impl Rng,
+) -> Option<OperationId> {
+    let OperationSpec::Backup(spec) = spec else {
+        return None;
+    };
+    let draft = Draft::new(view, reports, now, rng);
+    check_release(&draft).ok()?;
+    backups::equal_queued(&draft, spec)
+}
+
 fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String> {
     check_managers(draft, Format::Operations)?;
-    if let Some((volume, other)) = lock_holder(draft, spec.volumes()) {
-        let (id, title) = (&other.id, &other.title);
-        return Err(format!(
-            "volume {volume} is in use by the operation \"{title}\": wait for it (bramble operation follow {id}), or cancel it"
-        ));
-    }
+    claims::check(draft, None, &claims::locks_of_spec(draft, spec)).map_err(Conflict::refusal)?;
     match spec {
         OperationSpec::Import(spec) => imports::check(draft, spec),
         OperationSpec::Move(spec) => moves::check(draft, spec).map(|()| moves::title(draft, spec)),
@@ -151,6 +174,7 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String>
         OperationSpec::Restore(spec) => restores::check(draft, spec),
         OperationSpec::UpdateApp(spec) => updates::update::check(draft, spec),
         OperationSpec::RestoreApp(spec) => updates::restore::check(draft, spec),
+        OperationSpec::RemoveApp(spec) => apps::remove::check(draft, spec),
         OperationSpec::MoveApp(_) | OperationSpec::ProtectApp(_) | OperationSpec::RecoverApp(_) => {
             apps::check(draft, spec)
         }
@@ -167,15 +191,16 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     for old in draft.operations().filter(is_open).cloned().collect::<Vec<_>>() {
         // Steps wait for all kinds of things.
         draft.retry(Subject::Volumes);
-        apps::switch::mark_tasks(draft, &old);
+        stops::mark_tasks(draft, &old);
         let mut operation = (*old).clone();
-        advance(draft, &mut operation);
+        lifecycle::advance(draft, &mut operation);
         if let Some(message) = news(&old.status, &operation.status) {
             let title = operation.title.clone();
             draft.add_reason(Reason::Operation { title, message });
         }
         draft.set_operation(operation);
     }
+    unfinished_restores::clear(draft, &[]);
     automatic::apply(draft);
     backups::records::apply(draft);
     backups::schedule::apply(draft);
@@ -190,139 +215,14 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     }
 }
 
-/// The operation that has locked one of these volumes, and that volume.
-fn lock_holder<'d>(draft: &'d Draft<'_>, volumes: &'d [String]) -> Option<(&'d String, &'d Arc<Operation>)> {
-    let holder = |volume: &'d String| Some((volume, draft.operations().find(|one| one.locks(volume))?));
-    volumes.iter().find_map(holder)
-}
-
 fn is_history(operation: &Operation) -> bool {
     operation.status.state.has_ended() && operation.status.remaining.is_empty()
-}
-
-fn advance(draft: &mut Draft<'_>, operation: &mut Operation) {
-    let outcome = reported_outcome(draft, operation);
-    if operation.status.state != OperationState::Running {
-        if !apps::has_open_part(draft, operation) {
-            clean_up(draft, operation, outcome);
-        }
-        return;
-    }
-    let step_node = operation.status.step.as_ref().and_then(|step| step.node.as_ref());
-    let outcome = outcome.or_else(|| present(draft, step_node?).err().map(Err));
-    let is_cancelled =
-        operation.cancel || automatic::is_obsolete(draft, operation) || apps::is_abandoned(draft, operation);
-    let notes = outcome.iter().flatten().flat_map(|output| output.notes.clone());
-    let notes: Vec<String> = notes.collect();
-    let next = (!is_cancelled).then(|| next(draft, operation, outcome));
-    if !matches!(next, Some(Ok(Next::Wait))) {
-        notes
-            .into_iter()
-            .for_each(|note| add_note(&mut operation.status, note));
-    }
-    let (state, remaining) = match next {
-        Some(Ok(Next::Wait)) => return,
-        Some(Ok(Next::Phase(phase, step))) => {
-            operation.status.phase = phase;
-            return begin(&mut operation.status, step);
-        }
-        Some(Ok(Next::Finish(steps))) => (OperationState::Finishing, steps),
-        failure => {
-            operation.status.error = failure.and_then(Result::err);
-            (OperationState::Undoing, undo(draft, operation))
-        }
-    };
-    (operation.status.state, operation.status.remaining) = (state, remaining);
-    begin(&mut operation.status, None);
-}
-
-fn reported_outcome(draft: &Draft<'_>, operation: &Operation) -> Option<Outcome> {
-    let report = draft.reports.steps.get(&operation.id);
-    match &report
-        .filter(|report| report.number == operation.status.step_number)?
-        .event
-    {
-        StepEvent::Done(output) => Some(Ok(output.clone())),
-        StepEvent::Failed(error) => Some(Err(error.clone())),
-        StepEvent::Progress(_) | StepEvent::Interrupted(_) => None,
-    }
-}
-
-fn begin(status: &mut OperationStatus, step: Option<Step>) {
-    status.step = step;
-    status.step_number += 1;
 }
 
 fn add_note(status: &mut OperationStatus, note: String) {
     if status.notes.len() < MAX_NOTES && !status.notes.contains(&note) {
         status.notes.push(note);
     }
-}
-
-/// Runs the remaining steps on the reachable boards, and ends the operation without waiting for the others.
-fn clean_up(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcome>) {
-    let status = &mut operation.status;
-    if let (Some(outcome), Some(step)) = (outcome, status.step.clone()) {
-        status.remaining.retain(|other| *other != step);
-        let notes = outcome.map_or_else(|error| vec![error], |output| output.notes);
-        notes.into_iter().for_each(|note| add_note(status, note));
-    }
-    status
-        .remaining
-        .retain(|step| step.node.as_ref().is_none_or(|node| draft.node(node).is_some()));
-    let is_possible = |step: &&Step| step.node.as_ref().is_none_or(|node| present(draft, node).is_ok());
-    let possible: Vec<&Step> = status.remaining.iter().filter(is_possible).collect();
-    let (has_more, patience) = (
-        !possible.is_empty(),
-        draft.deadline(operation.meta.updated_at, START_TIMEOUT),
-    );
-    let is_due = |step: &&Step| {
-        Some(*step) == status.step.as_ref()
-            || !moves::must_wait(draft, &operation.spec, step, patience.is_some())
-    };
-    let step = possible.into_iter().find(is_due).cloned();
-    if step != status.step {
-        return begin(status, step);
-    }
-    match status.state {
-        _ if has_more => patience.into_iter().for_each(|until| draft.wake(until)),
-        OperationState::Undoing if status.error.is_some() => status.state = OperationState::Failed,
-        OperationState::Undoing => status.state = OperationState::Cancelled,
-        OperationState::Finishing => finish(draft, operation),
-        _ => {}
-    }
-}
-
-/// Ends a committed operation once the services run that use its volumes.
-fn finish(draft: &mut Draft<'_>, operation: &mut Operation) {
-    let is_starting = |task: &&Arc<Task>| {
-        task.is_wanted()
-            && task.status.state < TaskState::Running
-            && !(task.is_standalone() || task.is_job())
-            && followers::mounts_any(task, operation.spec.volumes())
-    };
-    // The services of an app that is recovered may wait for its other volumes.
-    let is_of_recovery = operation.parent.is_some()
-        && matches!(
-            operation.spec,
-            OperationSpec::Restore(_) | OperationSpec::RestoreLost(_)
-        );
-    let starting = draft
-        .mounting_tasks()
-        .find(is_starting)
-        .filter(|_| !is_of_recovery)
-        .cloned();
-    if let Some(task) = starting {
-        if let Some(deadline) = draft.deadline(operation.meta.updated_at, START_TIMEOUT) {
-            return draft.wake(deadline);
-        }
-        let name = &task.origin.service_name;
-        add_note(
-            &mut operation.status,
-            format!("service {name} is not running yet: see docker service ps {name}"),
-        );
-    }
-    operation.status.state = OperationState::Done;
 }
 
 /// A node that has not missed its heartbeats: a short pull of its cable ends no operation.
@@ -343,11 +243,21 @@ fn check_managers(draft: &Draft<'_>, format: Format) -> Result<(), String> {
         .map_or(Ok(()), |board| Err(older_release(&board)))
 }
 
+/// Checks that all boards can read what this release adds to operations: workers list operations too, for their page.
+fn check_release(draft: &Draft<'_>) -> Result<(), String> {
+    check_managers(draft, Format::Claims)?;
+    let older = draft.nodes().find(|node| node.protocol() == Protocol::V3);
+    older.map_or(Ok(()), |node| Err(older_release(&node.description.hostname)))
+}
+
 fn older_release(board: &str) -> String {
     format!("{board} runs an older release, or has a new one on trial: update it first (bramble update)")
 }
 
 fn news(old: &OperationStatus, new: &OperationStatus) -> Option<String> {
+    if let Some(waiting) = new.waiting.as_ref().filter(|_| old.waiting != new.waiting) {
+        return Some(waiting.message.clone());
+    }
     match &new.error {
         _ if old.state == new.state => (old.phase != new.phase).then(|| new.phase.to_string()),
         Some(error) if old.error.is_none() => Some(format!("{}: {error}", new.state)),

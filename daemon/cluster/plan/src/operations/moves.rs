@@ -7,7 +7,7 @@
 //! The commit makes the new copies authoritative. The scheduler moves the services' tasks after them, and standalone containers are
 //! recreated on the new board. A move to another disk of the same board changes no placement: the board switches to the new files while syncing.
 
-use super::{Next, Outcome, followers, present};
+use super::{Failure, Next, Outcome, absence, check_managers, followers, present, stops};
 use crate::board_constraints::{names, retarget, retarget_service};
 use crate::draft;
 use crate::draft::Draft;
@@ -17,6 +17,7 @@ use model::{
     Action, Contents, Move, Node, NodeId, Operation, OperationSpec, Phase, ServiceId, Step, Task, TaskState,
     Transfer,
 };
+use state::Format;
 
 pub(super) fn title(draft: &Draft<'_>, spec: &Move) -> String {
     let (from, to) = (draft.node_name(&spec.from), draft.node_name(&spec.to));
@@ -175,11 +176,24 @@ pub(super) fn next(
     operation: &mut Operation,
     spec: &Move,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     let (from, to) = (
-        present(draft, &spec.from)?.clone(),
-        present(draft, &spec.to)?.clone(),
+        present(draft, &spec.from).map_err(absence::lost)?.clone(),
+        present(draft, &spec.to).map_err(absence::lost)?.clone(),
     );
+    let transfer = Transfer {
+        volumes: spec.volumes.clone(),
+        from: from.id.clone(),
+        bytes: operation.status.bytes,
+        into: None,
+        disk: spec.disk.clone(),
+    };
+    if operation.status.phase == Phase::Stopping && operation.status.step.is_none() {
+        return Ok(match stops::await_held(draft, operation) {
+            true => Next::Phase(Phase::Stopping, Some(Step::on(&from.id, Action::Stop(transfer)))),
+            false => Next::Wait,
+        });
+    }
     let status = &mut operation.status;
     let output = match (status.phase, outcome.transpose()?) {
         (Phase::Pending, _) => {
@@ -188,13 +202,6 @@ pub(super) fn next(
         }
         (_, None) => return Ok(Next::Wait),
         (_, Some(output)) => output,
-    };
-    let transfer = Transfer {
-        volumes: spec.volumes.clone(),
-        from: from.id.clone(),
-        bytes: status.bytes,
-        into: None,
-        disk: spec.disk.clone(),
     };
     let (phase, step) = match status.phase {
         Phase::Measuring => {
@@ -209,6 +216,12 @@ pub(super) fn next(
         Phase::Copying => {
             // The copy may have taken hours.
             check_move(draft, spec, operation.is_automatic)?;
+            // The board stops all containers at once, so dependants stop first. A leader of 04db3721 could not go on without a step.
+            if !stops::dependants_in_move(draft, spec).is_empty()
+                && check_managers(draft, Format::Claims).is_ok()
+            {
+                return Ok(Next::Phase(Phase::Stopping, None));
+            }
             (Phase::Stopping, Step::on(&from.id, Action::Stop(transfer)))
         }
         Phase::Stopping => {

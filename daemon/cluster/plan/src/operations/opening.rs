@@ -1,7 +1,6 @@
 //! Replicated volumes that an operation needs open, though no task uses them.
 
-use super::updates::hold;
-use super::{backups, present, replicate};
+use super::{backups, present, replicate, updates};
 use crate::draft::Draft;
 use crate::volumes;
 use model::{NodeId, OperationState, ReplicatedVolume};
@@ -12,7 +11,8 @@ pub(crate) fn opens(draft: &Draft<'_>, volume: &ReplicatedVolume) -> Option<Node
         .operations()
         .filter(|one| one.status.state == OperationState::Running);
     running.find_map(|operation| {
-        let is_needed = hold::needs_open(draft, operation, volume) || backups::needs_open(operation, volume);
+        let is_needed =
+            updates::needs_open(draft, operation, volume) || backups::needs_open(operation, volume);
         replicate::opens(operation, volume).or_else(|| is_needed.then(|| able_board(draft, volume))?)
     })
 }

@@ -7,7 +7,7 @@
 //! volume's name, and the containers continue on the same board. As a part of an app's protection, the operation is queued after copying.
 
 use super::apps::switch;
-use super::{Next, Outcome, followers, present};
+use super::{Failure, Next, Outcome, absence, followers, present};
 use crate::draft::Draft;
 use crate::volumes;
 use jiff::SignedDuration;
@@ -98,8 +98,8 @@ pub(super) fn next(
     operation: &mut Operation,
     spec: &Replicate,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
-    present(draft, &spec.node)?;
+) -> Result<Next, Failure> {
+    absence::check_not_lost(draft, &spec.node)?;
     let name = temporary_name(operation, spec);
     let transfer = Transfer {
         volumes: vec![spec.volume.clone()],
@@ -149,30 +149,30 @@ pub(super) fn wait_for_device(
     operation: &Operation,
     node: &NodeId,
     verb: &str,
-) -> Result<(), String> {
-    if let Some(deadline) = draft.deadline(operation.meta.updated_at, DEVICE_TIMEOUT) {
+) -> Result<(), Failure> {
+    if let Some(deadline) = draft.deadline(operation.phase_start(), DEVICE_TIMEOUT) {
         draft.wake(deadline);
         return Ok(());
     }
     let volume = new_volume(draft, operation)?;
     let error = volumes::report(draft, &volume, node).and_then(|report| report.error.as_deref());
     let board = draft.node_name(node);
-    Err(format!(
+    Err(Failure::timeout(format!(
         "{board} failed to {verb} the new volume: {}",
         error.unwrap_or("see that board's log")
-    ))
+    )))
 }
 
 /// Gives the board a copy of the new volume; true once it has opened that.
-pub(super) fn open(draft: &mut Draft<'_>, operation: &Operation, node: &NodeId) -> Result<bool, String> {
+pub(super) fn open(draft: &mut Draft<'_>, operation: &Operation, node: &NodeId) -> Result<bool, Failure> {
     let old = new_volume(draft, operation)?;
     if old.epoch == 0 && old.copy_on(node).is_none() {
         let room = draft.reports.volumes.get(node).map(|volumes| volumes.room);
         if draft.is_drained(node) || room.is_some_and(|room| room < old.spec.size) {
             let (board, size) = (draft.node_name(node), old.spec.size / 1_000_000);
-            return Err(format!(
-                "{board} is drained, or has no room for a replicated volume of {size} MB"
-            ));
+            return Err(
+                format!("{board} is drained, or has no room for a replicated volume of {size} MB").into(),
+            );
         }
         let mut volume = (*old).clone();
         volume.copies = vec![VolumeCopy {
@@ -190,7 +190,7 @@ pub(super) fn open(draft: &mut Draft<'_>, operation: &Operation, node: &NodeId) 
 }
 
 /// Renames the new volume once it is closed: its file system is mounted by its name.
-fn commit(draft: &mut Draft<'_>, operation: &Operation, spec: &Replicate) -> Result<Next, String> {
+fn commit(draft: &mut Draft<'_>, operation: &Operation, spec: &Replicate) -> Result<Next, Failure> {
     let old = new_volume(draft, operation)?;
     if old.writer.is_some() || old.closing.is_some() {
         return wait_for_device(draft, operation, &spec.node, "close").map(|()| Next::Wait);
@@ -199,7 +199,8 @@ fn commit(draft: &mut Draft<'_>, operation: &Operation, spec: &Replicate) -> Res
         return Err(format!(
             "another replicated volume has taken the name {} in the meantime",
             spec.volume
-        ));
+        )
+        .into());
     }
     let mut volume = (*old).clone();
     volume.spec.name.clone_from(&spec.volume);

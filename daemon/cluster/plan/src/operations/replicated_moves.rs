@@ -5,11 +5,11 @@
 //! ```
 //! A copy that the board has on another disk than the named one is recreated, as on a board without a copy.
 
-use super::{Next, Outcome, followers, moves, present};
+use super::{Failure, Next, Outcome, absence, followers, moves, present};
 use crate::draft::Draft;
 use crate::local_volumes::Binding;
 use crate::volumes;
-use model::{Action, CARD, MoveReplicated, Operation, Phase, ReplicatedVolume, Step};
+use model::{Action, CARD, MoveReplicated, Operation, OperationSpec, Phase, ReplicatedVolume, Step};
 use std::sync::Arc;
 
 pub(super) fn check(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<String, String> {
@@ -88,11 +88,11 @@ pub(super) fn next(
     operation: &Operation,
     spec: &MoveReplicated,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     let (volumes, phase) = (all_volumes(draft, spec)?, operation.status.phase);
     match (phase, outcome.transpose()?) {
         (Phase::Pending, _) => {
-            present(draft, &spec.to)?;
+            absence::check_not_lost(draft, &spec.to)?;
             let images = followers::images(&followers::users(draft, &spec.volumes));
             return Ok(Next::Phase(
                 Phase::Pulling,
@@ -120,7 +120,8 @@ pub(super) fn next(
         let (name, board) = (&volume.spec.name, draft.node_name(&spec.to));
         return Err(format!(
             "{board} was lost or drained, or can't hold volume {name}: see docker volume inspect {name}"
-        ));
+        )
+        .into());
     }
     if phase == Phase::Copying && volumes.iter().all(|volume| volume.is_in_step_on(&spec.to)) {
         followers::assign_folders(draft, &followers::users(draft, &spec.volumes), &spec.to);
@@ -138,8 +139,18 @@ pub(super) fn next(
             draft.node_name(&spec.to),
             volume.spec.name,
             spec.disk.as_deref().unwrap_or_default()
-        )),
+        )
+        .into()),
         None => Ok(Next::Finish(Vec::new())),
+    }
+}
+
+/// Begins a move again after its board was away: the volumes have given that board up meanwhile, so that their programs could run.
+pub(super) fn resume(draft: &Draft<'_>, operation: &mut Operation) {
+    if let (OperationSpec::MoveReplicated(spec), None) = (&operation.spec, &operation.status.step)
+        && all_volumes(draft, spec).is_ok_and(|all| all.iter().any(|volume| volume.move_to.is_none()))
+    {
+        operation.status.phase = Phase::Pending;
     }
 }
 

@@ -5,10 +5,12 @@
 //! ```
 //! A replicated volume gets its files within the first step.
 
-use super::{Next, Outcome, backups, followers, present};
+use super::{Failure, Next, Outcome, backups, followers, present};
 use crate::board_constraints::retarget_service;
 use crate::draft::Draft;
-use model::{Action, BackupStep, Contents, LocalCopy, Operation, Phase, Restore, Step};
+use model::{
+    Action, BackupOutput, BackupStep, Contents, FailureKind, LocalCopy, Operation, Phase, Restore, Step,
+};
 
 /// Returns the title.
 pub(super) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String> {
@@ -45,19 +47,13 @@ pub(super) fn next(
     operation: &mut Operation,
     spec: &Restore,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     let output = match (operation.status.phase, outcome.transpose()?) {
         (Phase::Pending, _) => return Ok(Next::Phase(Phase::Restoring, Some(step(draft, spec)))),
         (_, None) => return Ok(Next::Wait),
         (_, Some(output)) => output.backup,
     };
-    if !output.failures.is_empty() {
-        // The operation takes effect all the same.
-        operation.status.error = Some(format!(
-            "{} is missing files because its backup is damaged",
-            spec.volume
-        ));
-    }
+    note_damage(operation, &spec.volume, &output);
     if draft.volume_named(&spec.volume).is_none() {
         let replaced = replaced_copy(draft, spec).cloned();
         // The restore of a cluster rewrites constraints itself, as it has to remember the boards that they named.
@@ -75,7 +71,15 @@ pub(super) fn next(
             volume.restore(from.as_ref(), (&spec.node, &board), now)
         });
     }
-    Ok(Next::Finish(settle(operation, true)))
+    Ok(Next::Finish(settle(operation)))
+}
+
+/// A restore from a damaged backup takes effect all the same, and ends as incomplete.
+pub(super) fn note_damage(operation: &mut Operation, volume: &str, restored: &BackupOutput) {
+    if !restored.failures.is_empty() {
+        let message = format!("{volume} is missing files because its backup is damaged");
+        Failure::new(FailureKind::MissingData, message).record(&mut operation.status);
+    }
 }
 
 /// Lets the services follow whose constraints ask for the board of the replaced copy.
@@ -114,13 +118,13 @@ fn step(draft: &Draft<'_>, spec: &Restore) -> Step {
     )
 }
 
-/// The step that puts staged files in place, or discards them.
-pub(super) fn settle(operation: &Operation, committed: bool) -> Vec<Step> {
+/// The step that puts staged files in place.
+fn settle(operation: &Operation) -> Vec<Step> {
     match operation.status.step.as_ref().map(|step| &step.action) {
         Some(Action::Backup(BackupStep::Restore {
             restore,
             staged: true,
-        })) => vec![Step::on(&restore.node, Action::Settle { committed })],
+        })) => vec![Step::on(&restore.node, Action::Settle { committed: true })],
         _ => Vec::new(),
     }
 }

@@ -14,6 +14,7 @@ pub(crate) mod update;
 
 use crate::Reason;
 use crate::draft::Draft;
+use crate::operations::stops;
 use crate::slots::{self, Slot};
 use model::{Service, TaskState};
 
@@ -32,7 +33,7 @@ fn fill_slots(draft: &mut Draft<'_>) {
         let mode = &service.spec.mode;
         if let Some(standalone) = &service.standalone {
             standalone::apply(draft, &service, standalone);
-        } else if draft.is_app_stopped(&service) {
+        } else if stops::is_switched_off(draft, &service) {
             match service.spec.is_job() {
                 true => stop_job(draft, &service),
                 false => stop(draft, &service),
@@ -49,6 +50,10 @@ fn fill_slots(draft: &mut Draft<'_>) {
 
 /// The tasks of a stopped app's service end, and are kept for their logs.
 fn stop(draft: &mut Draft<'_>, service: &Service) {
+    let has_tasks = draft.due_tasks_of(&service.id).any(|task| task.is_wanted());
+    if has_tasks && stops::awaits_dependants(draft, service, &|_| false) {
+        return;
+    }
     for task in draft.due_slots(&service.id).values().flat_map(|slot| &slot.0) {
         if !task.origin.is_archived && task.desired_state != TaskState::Remove {
             draft.want(&task.id, TaskState::Shutdown);

@@ -3,10 +3,11 @@
 //! `web` keeps `photos` and waits for `db`, which keeps `rows`; `mail` has no data. Each volume gets a record in each second in which its
 //! program runs, and the simulation stops if a program runs without records that were acknowledged.
 
+use super::jobs::Jobs;
 use crate::simulated::{SECOND, SimulatedCluster, disks, node_id, spec};
-use bramble_plan::StepReport;
 use controlapi::ClusterView;
 use model::*;
+use rand::RngExt as _;
 use state::Transaction;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,6 +24,8 @@ pub struct Snapshot {
     is_migrated: bool,
     /// The records of all of the app's volumes at its time.
     pub moment: u64,
+    /// The number of the step that saved it.
+    step: usize,
 }
 
 pub struct Home {
@@ -39,6 +42,11 @@ pub struct Home {
     pub restored: Vec<Snapshot>,
     /// The volume whose restore fails.
     pub unreadable: Option<&'static str>,
+    pub jobs: Jobs,
+    /// The volumes that were restored since the app last ran, each with [`Snapshot::step`].
+    rewound: BTreeMap<String, usize>,
+    /// The complete snapshots that were made of volumes of two moments.
+    pub saved_mixtures: Vec<String>,
     snapshots: Vec<Snapshot>,
     /// The same, as the repository lists them.
     listing: Vec<model::Snapshot>,
@@ -78,6 +86,9 @@ impl Home {
             migrated: BTreeSet::new(),
             restored: Vec::new(),
             unreadable: None,
+            jobs: Jobs::default(),
+            rewound: BTreeMap::new(),
+            saved_mixtures: Vec::new(),
             snapshots: Vec::new(),
             listing: Vec::new(),
             saved_store: None,
@@ -143,22 +154,51 @@ impl Home {
                 self.simulated.fail(&task.id);
             }
         }
-        for operation in self.simulated.view.operations().cloned().collect::<Vec<_>>() {
-            self.answer(&operation);
+        if self.uses_data() && !self.is_mixed() {
+            self.rewound.clear();
+        }
+        for operation in self.jobs.tick(&mut self.simulated) {
+            let event = self.end_job(&operation);
+            self.jobs.report(&mut self.simulated, &operation, event);
         }
         self.simulated.settle();
     }
 
-    fn answer(&mut self, operation: &Operation) {
+    /// True if a program runs that has a volume.
+    pub fn uses_data(&self) -> bool {
+        ["shop_db", "shop_web"]
+            .iter()
+            .any(|name| !self.running(name).is_empty())
+    }
+
+    /// True if the volumes are of two moments.
+    pub fn is_mixed(&self) -> bool {
+        let [one, other] = VOLUMES.map(|name| self.rewound.get(name));
+        one != other
+    }
+
+    fn end_job(&mut self, operation: &Operation) -> StepEvent {
+        let (rate, rng) = (self.jobs.failure_rate, &mut self.simulated.rng);
+        if rate == 0.0 || !rng.random_bool(rate) {
+            return self.perform(operation);
+        }
+        // The files of a volume's restore are only staged, and its undo discards them.
+        if rng.random() && !matches!(operation.spec, OperationSpec::Restore(_)) {
+            self.perform(operation);
+        }
+        StepEvent::Failed("input/output error".to_owned())
+    }
+
+    fn perform(&mut self, operation: &Operation) -> StepEvent {
         let Some(Step {
             node,
             action: Action::Backup(step),
         }) = &operation.status.step
         else {
-            return;
+            panic!("{operation:?} has no job");
         };
         let mut output = StepOutput::default();
-        let event = match step {
+        match step {
             BackupStep::Save(share) => {
                 output.backup.volumes = self.save_shares(&[(node.clone().unwrap(), share.clone())]);
                 StepEvent::Done(output)
@@ -178,26 +218,28 @@ impl Home {
                 self.restore(restore);
                 StepEvent::Done(output)
             }
-            other => panic!("{other:?}"),
-        };
-        let (number, steps) = (operation.status.step_number, &mut self.simulated.reports.steps);
-        steps.insert(operation.id.clone(), StepReport { number, event });
+            _ => StepEvent::Done(output),
+        }
     }
 
     /// The volumes of one step are saved at one moment. Programs write between two steps.
     fn save_shares(&mut self, shares: &[(NodeId, Save)]) -> Vec<SavedVolume> {
         disks::step(&mut self.simulated);
-        let (moment, mut saved) = (SnapshotTag::Moment.with(self.snapshots.len()), Vec::new());
+        let step = self.snapshots.len();
+        let (moment, mut saved) = (SnapshotTag::Moment.with(step), Vec::new());
         for (node, share) in shares {
             let names = VOLUMES
                 .map(str::to_owned)
                 .into_iter()
                 .filter(|name| !share.done.contains(name));
             for name in names.filter(|name| share.volumes.is_empty() || share.volumes.contains(name)) {
-                let Some(id) = self.save(node, &name) else {
+                let Some(id) = self.save(node, &name, step) else {
                     continue;
                 };
                 let incomplete = share.apps.iter().any(|app| app.is_partial);
+                if self.is_mixed() && !incomplete {
+                    self.saved_mixtures.push(id.clone());
+                }
                 self.listing.push(model::Snapshot {
                     id: id.clone(),
                     path: format!("{VOLUMES_PATH}{name}"),
@@ -212,6 +254,7 @@ impl Home {
                     tags: vec![moment.clone()],
                     twin: share.twins.contains(&name),
                     incomplete,
+                    bytes: 1,
                     ..Default::default()
                 });
                 saved.push(SavedVolume {
@@ -225,7 +268,7 @@ impl Home {
         saved
     }
 
-    fn save(&mut self, node: &NodeId, name: &str) -> Option<String> {
+    fn save(&mut self, node: &NodeId, name: &str, step: usize) -> Option<String> {
         let (view, disks) = (&self.simulated.view, &self.simulated.disks);
         let is_open = view
             .volumes()
@@ -238,6 +281,7 @@ impl Home {
         self.snapshots.push(Snapshot {
             records,
             is_migrated: self.migrated.contains(name),
+            step,
             moment: disks.acknowledged.values().sum(),
         });
         Some(format!("{:064}", self.snapshots.len() - 1))
@@ -268,6 +312,7 @@ impl Home {
             true => self.migrated.insert(name.clone()),
             false => self.migrated.remove(name),
         };
+        self.rewound.insert(name.clone(), snapshot.step);
         self.restored.push(snapshot);
     }
 
@@ -377,13 +422,13 @@ impl Home {
         })
     }
 
-    /// Starts an operation, and returns its id.
+    /// Starts an operation, and returns its id, or that of the operation that it was merged into.
     pub fn start(&mut self, spec: &OperationSpec) -> Result<OperationId, String> {
         let before = self.simulated.view.clone();
         disks::start(&mut self.simulated, spec)?;
         let mut all = self.simulated.view.operations();
         Ok(all
-            .find(|one| before.operation(&one.id).is_none())
+            .find(|one| before.operation(&one.id) != Some(one))
             .unwrap()
             .id
             .clone())
@@ -508,6 +553,39 @@ impl Home {
         })
     }
 
+    /// The restore of the app's last complete backup, if each volume has a backup and a board.
+    pub fn last_restore(&self) -> Option<OperationSpec> {
+        let snapshots = self.status().volumes.into_iter().map(|volume| {
+            let mut nodes = self.simulated.view.nodes();
+            Some(AppSnapshot {
+                node: nodes
+                    .find(|node| volume.boards.contains(&node.description.hostname))?
+                    .id
+                    .clone(),
+                snapshot: volume.last_backup?.snapshot,
+                time: self.simulated.now,
+                volume: volume.name,
+            })
+        });
+        let snapshots: Vec<AppSnapshot> = snapshots.collect::<Option<_>>()?;
+        Some(OperationSpec::RestoreApp(RestoreApp {
+            service: "shop_db".into(),
+            volumes: snapshots.iter().map(|one| one.volume.clone()).collect(),
+            snapshots,
+            ..RestoreApp::default()
+        }))
+    }
+
+    pub fn cancel(&mut self, id: &OperationId) -> Result<(), String> {
+        disks::request(&mut self.simulated, |one| {
+            controlapi::operations::cancel(&one.view, id, one.now)
+        })
+    }
+
+    pub fn operation(&self, id: &OperationId) -> &Operation {
+        self.simulated.view.operation(id).unwrap()
+    }
+
     pub fn recovery(&self, board: usize) -> OperationSpec {
         OperationSpec::RecoverApp(RecoverApp {
             app: APP.to_owned(),
@@ -539,6 +617,13 @@ pub fn rehearsal() -> OperationSpec {
     OperationSpec::Rehearse(Rehearse {
         app: APP.to_owned(),
         ..Rehearse::default()
+    })
+}
+
+pub fn removal() -> OperationSpec {
+    OperationSpec::RemoveApp(RemoveApp {
+        app: APP.to_owned(),
+        forget: false,
     })
 }
 

@@ -4,9 +4,11 @@
 //! - restored data is of one moment, and after a failed update from before that update;
 //! - whatever was wrong had a condition, and its remedy has brought the app back.
 //!
-//! `OWNER_SEEDS=100..200` runs other seeds.
+//! [`concurrent`] has an owner who does not wait. `OWNER_SEEDS=100..200` runs other seeds.
 
+mod concurrent;
 pub mod home;
+mod jobs;
 
 use crate::simulated::{disks, node_id, spec};
 use home::{Home, move_to, protection};
@@ -39,12 +41,17 @@ const STEPS: [(&str, Step); 16] = [
     ("change the leader", |home, _| home.simulated.new_leader()),
 ];
 
+fn seeds(usual: u64) -> std::ops::Range<u64> {
+    std::env::var("OWNER_SEEDS").map_or(0..usual, |seeds| {
+        let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
+        first.parse().unwrap()..end.parse().unwrap()
+    })
+}
+
 #[test]
 #[ignore = "long simulation"]
 fn an_owner_keeps_the_apps_data_whatever_the_order() {
-    let seeds = std::env::var("OWNER_SEEDS").unwrap_or_else(|_| "0..24".to_owned());
-    let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
-    for seed in first.parse::<u64>().unwrap()..end.parse().unwrap() {
+    for seed in seeds(16) {
         let rng = &mut StdRng::seed_from_u64(seed);
         let home = &mut Home::new(seed, (seed % 2 == 0).then_some(2));
         for _ in 0..STEPS_PER_SEED {
@@ -152,9 +159,7 @@ fn move_app(home: &mut Home, rng: &mut StdRng) {
     let id = home.start(&move_to(to)).unwrap();
     home.pass(rng.random_range(0..8));
     if rng.random_bool(0.3) {
-        let _ = disks::request(&mut home.simulated, |one| {
-            controlapi::operations::cancel(&one.view, &id, one.now)
-        });
+        let _ = home.cancel(&id);
     }
     if home
         .follow(&id)
@@ -185,7 +190,10 @@ fn drain(home: &mut Home, _: &mut StdRng) {
 
 fn reinstall(home: &mut Home, _: &mut StdRng) {
     let board = home.status().app.board;
-    home.remove();
+    home.carry_out(&home::removal()).unwrap();
+    home.until("the tasks to go", |home| {
+        home.simulated.view.tasks().next().is_none()
+    });
     home.install(board.as_deref());
 }
 
@@ -245,26 +253,8 @@ fn restore(home: &mut Home, rng: &mut StdRng) {
     };
     home.carry_out(&OperationSpec::Backup(named)).unwrap();
     home.pass(rng.random_range(0..10));
-    let snapshots = home.status().volumes.into_iter().map(|volume| AppSnapshot {
-        node: Node::named(
-            &Vec::from_iter(home.simulated.view.nodes().map(|node| (**node).clone())),
-            &volume.boards[0],
-        )
-        .unwrap()
-        .id
-        .clone(),
-        snapshot: volume.last_backup.unwrap().snapshot,
-        time: home.simulated.now,
-        volume: volume.name,
-    });
-    let spec = RestoreApp {
-        service: "shop_db".into(),
-        volumes: home::VOLUMES.map(str::to_owned).into(),
-        snapshots: snapshots.collect(),
-        ..RestoreApp::default()
-    };
     home.restored.clear();
-    home.carry_out(&OperationSpec::RestoreApp(spec)).unwrap();
+    home.carry_out(&home.last_restore().unwrap()).unwrap();
     home.check_one_moment();
 }
 

@@ -116,8 +116,7 @@ fn write(simulated: &mut SimulatedCluster, task: &Task) {
 fn perform(simulated: &mut SimulatedCluster, operation: &Operation) -> bool {
     let (id, status) = (&operation.id, &operation.status);
     let Some(step) = status
-        .step
-        .as_ref()
+        .admitted_step()
         .filter(|step| step.node.as_ref().is_none_or(|node| simulated.is_up(node)))
     else {
         return false;
@@ -218,7 +217,7 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
             .disks
             .rows
             .retain(|(on, name), _| on != node || !names.contains(name)),
-        Action::StartRehearsal | Action::EndRehearsal | Action::RemoveNodes(_) => {
+        Action::StartRehearsal | Action::EndRehearsal | Action::RemoveNodes(_) | Action::RemoveApp(_) => {
             act_as_leader(simulated, id, action)
         }
         _ => {}

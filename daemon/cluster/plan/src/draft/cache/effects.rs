@@ -4,7 +4,7 @@
 //! |---|---|
 //! | a task | its slot; if its load changed, its node's addresses; the volumes if it has mounts |
 //! | a service | all its slots; the volumes if it has mounts, or follows its tag; apps if its app or placement changed |
-//! | an app, a config | apps; the slots of an app that stops or starts |
+//! | an app, a config | apps; the slots of an app that stops or starts; the volumes if it has an unfinished restore |
 //! | a node or its report | the slots of its tasks, and its slot in each global service; networks, volumes, apps, rebalancing |
 //! | a network | networks; everything if it is the routing mesh's, or is renumbered |
 //! | a volume, an operation, a secret, a report on volumes, a registry's answer | volumes |
@@ -120,6 +120,9 @@ impl PlanCache {
     pub(in crate::draft) fn put_app(&mut self, name: &String, new: Option<Arc<App>>) {
         let old = set(&mut self.apps, name, &new);
         self.mark(Subject::Apps);
+        if both(&old, &new).any(|(app, _)| app.unfinished_restore.is_some()) {
+            self.mark(Subject::Volumes);
+        }
         if old.is_some_and(|old| old.spec.is_stopped) != new.is_some_and(|new| new.spec.is_stopped) {
             let own = self.services.values().filter(|service| service.app() == name);
             for id in own.map(|service| service.id.clone()).collect::<Vec<_>>() {

@@ -52,12 +52,15 @@ impl Draft<'_> {
         newest
     }
 
-    /// Creates or changes an app's object. An app without a version and without wishes has none.
+    /// Creates or changes an app's object. An app with nothing to remember has none.
     pub fn set_app(&mut self, app: App) {
         debug_assert!(matches!(self.planner, Planner::Apps | Planner::Operations));
         let name = app.name.clone();
         let new = Some(app).filter(|app| {
-            app.deployed.is_some() || app.spec != AppSpec::default() || app.rehearsals.is_some()
+            app.deployed.is_some()
+                || app.spec != AppSpec::default()
+                || app.rehearsals.is_some()
+                || app.unfinished_restore.is_some()
         });
         if new.as_ref() != self.cache.apps.get(&name).map(AsRef::as_ref) {
             self.cache.put_app(&name, new.map(Arc::new));

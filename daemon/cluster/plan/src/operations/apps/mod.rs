@@ -1,4 +1,4 @@
-//! Operations on a whole app. Each consists of operations on volumes, which begin one after another.
+//! Operations on a whole app. Each but the removal consists of operations on volumes, which begin one after another.
 //!
 //! ```text
 //!  pending: the parts are listed → each part, as an operation of its own → commit: the services' constraints follow
@@ -6,14 +6,15 @@
 //! A part that is done stays done if a later one fails. The same command then continues with the rest.
 
 mod moving;
-mod protect;
+pub(super) mod protect;
 mod recover;
+pub(super) mod remove;
 pub(super) mod switch;
 
-use super::{Next, add_note, check_spec};
+use super::{Failure, Next, add_note, check_spec};
 use crate::apps::data::{self, AppData};
 use crate::draft::Draft;
-use model::{Operation, OperationParts, OperationSpec, OperationState, Phase, Service};
+use model::{FailureKind, Operation, OperationParts, OperationSpec, OperationState, Phase, Service};
 use state::Format;
 use std::sync::Arc;
 
@@ -60,33 +61,17 @@ fn plan(draft: &Draft<'_>, spec: &OperationSpec) -> Result<(String, Vec<Operatio
 /// Returns the title.
 pub(super) fn check(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String> {
     super::check_managers(draft, Format::Apps)?;
-    check_idle(draft, spec.app().unwrap_or_default())?;
     plan(draft, spec).map(|(title, _)| title)
 }
 
-/// An app has one operation at a time.
-pub(super) fn check_idle(draft: &Draft<'_>, app: &str) -> Result<(), String> {
-    let is_of_app = |operation: &&Arc<Operation>| {
-        let updated = operation.spec.updated_service().and_then(|id| draft.service(id));
-        operation.spec.app().or(updated.map(|service| service.app())) == Some(app)
-    };
-    let mut open = draft.operations().filter(|one| !one.status.state.has_ended());
-    open.find(is_of_app).map_or(Ok(()), |other| {
-        Err(format!(
-            "\"{}\" is under way: see bramble operation follow {}",
-            other.title, other.id
-        ))
-    })
-}
-
-pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Next, String> {
+pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Next, Failure> {
     let spec = operation.spec.clone();
     let app = Target::find(draft, spec.app().unwrap_or_default())?;
     if operation.status.parts.is_none() {
         let (_, remaining) = plan(draft, &spec)?;
         operation.status.parts = Some(Box::new(OperationParts {
-            current: None,
             remaining,
+            ..OperationParts::default()
         }));
         if let OperationSpec::ProtectApp(_) = spec {
             protect::unbind(draft, operation, &app);
@@ -97,7 +82,7 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<N
     }
     match &spec {
         OperationSpec::MoveApp(spec) => moving::commit(draft, &app, spec),
-        OperationSpec::RecoverApp(spec) => recover::commit(draft, &app, spec),
+        OperationSpec::RecoverApp(spec) => recover::commit(draft, operation, &app, spec),
         _ => protect::await_copies(draft, operation, &app),
     }
 }
@@ -115,25 +100,30 @@ fn parts_of<'d>(draft: &'d Draft<'_>, operation: &'d Operation) -> impl Iterator
 }
 
 /// Takes over the result of a part that has ended.
-fn collect(operation: &mut Operation, part: &Operation) -> Result<(), String> {
+fn collect(operation: &mut Operation, part: &Operation) -> Result<(), Failure> {
     for note in &part.status.notes {
         add_note(&mut operation.status, note.clone());
     }
     match (part.status.state, &part.status.error) {
-        (_, Some(error)) => return Err(format!("{}: {error}", part.title)),
+        (_, Some(error)) => {
+            let kind = part.status.error_kind.unwrap_or(FailureKind::Step);
+            return Err(Failure::new(kind, format!("{}: {error}", part.title)));
+        }
         (OperationState::Done, None) => add_note(&mut operation.status, format!("{}: done", part.title)),
-        (_, None) => return Err(format!("{} was cancelled", part.title)),
+        (_, None) => return Err(format!("{} was cancelled", part.title).into()),
     }
     Ok(())
 }
 
 /// Follows the parts, and begins the next once the others have ended or wait for it. Returns their phase; none once all parts are done.
-fn run_parts(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Option<Phase>, String> {
+fn run_parts(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Option<Phase>, Failure> {
     if operation
         .current_part()
         .is_some_and(|id| draft.operation(id).is_none())
     {
-        return Err("the record of its last part is gone: repeat the command".to_owned());
+        return Err("the record of its last part is gone: repeat the command"
+            .to_owned()
+            .into());
     }
     let begun: Vec<Arc<Operation>> = parts_of(draft, operation).cloned().collect();
     let (ended, open): (Vec<_>, Vec<_>) = begun.iter().partition(|part| part.status.state.has_ended());
@@ -150,7 +140,8 @@ fn run_parts(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Option<
         return Ok((!open.is_empty()).then_some(Phase::Stopping));
     }
     let spec = parts.remaining.remove(0);
-    begin_part(draft, operation, spec).map(|()| Some(Phase::Pending))
+    begin_part(draft, operation, spec)?;
+    Ok(Some(Phase::Pending))
 }
 
 /// Begins an operation as the current part of another.

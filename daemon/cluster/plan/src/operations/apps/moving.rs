@@ -3,7 +3,7 @@
 use super::Target;
 use crate::board_constraints::{self, retarget_service};
 use crate::draft::{Draft, takes_tasks};
-use crate::operations::{Next, followers, moves, present};
+use crate::operations::{Failure, Next, followers, moves, present};
 use crate::{new_task, scheduler};
 use model::{CARD, LocalCopy, Move, MoveApp, MoveReplicated, Node, NodeId, OperationSpec, Service, Task};
 use std::collections::BTreeMap;
@@ -100,7 +100,7 @@ fn bound_elsewhere(draft: &Draft<'_>, app: &Target, to: &Node) -> Vec<Task> {
 }
 
 /// The services without volumes follow too.
-pub(super) fn commit(draft: &mut Draft<'_>, app: &Target, spec: &MoveApp) -> Result<Next, String> {
+pub(super) fn commit(draft: &mut Draft<'_>, app: &Target, spec: &MoveApp) -> Result<Next, Failure> {
     let to = present(draft, &spec.to)?.clone();
     let bound = bound_elsewhere(draft, app, &to);
     followers::assign_folders(draft, &bound, &to.id);

@@ -4,7 +4,7 @@ use super::{Target, enter};
 use crate::apps::data::complete_copies;
 use crate::board_constraints::{self, retarget_service};
 use crate::draft::{Draft, takes_tasks};
-use crate::operations::{Next, add_note};
+use crate::operations::{Failure, Next, add_note};
 use jiff::SignedDuration;
 use model::{Contents, Operation, OperationSpec, Phase, ProtectApp, Replicate};
 
@@ -67,8 +67,27 @@ pub(super) fn unbind(draft: &mut Draft<'_>, operation: &mut Operation, app: &Tar
                 &mut operation.status,
                 format!("{} is no longer bound to {board}", service.spec.name),
             );
+            let unpinned = &mut operation.status.parts.get_or_insert_default().unpinned;
+            unpinned.insert(service.id.clone(), board_constraints::pins(service));
             retarget_service(draft, &service.id, &|_| true, None);
         }
+    }
+}
+
+/// Binds the services to their boards again: a service may need a device there.
+pub(in crate::operations) fn undo(draft: &mut Draft<'_>, operation: &mut Operation) {
+    let parts = operation.status.parts.as_mut();
+    let unpinned = parts
+        .map(|parts| std::mem::take(&mut parts.unpinned))
+        .unwrap_or_default();
+    for (id, pins) in &unpinned {
+        board_constraints::pin_service(draft, id, pins);
+    }
+    if !unpinned.is_empty() {
+        add_note(
+            &mut operation.status,
+            "the services are bound to their boards again".to_owned(),
+        );
     }
 }
 
@@ -77,7 +96,7 @@ pub(super) fn await_copies(
     draft: &mut Draft<'_>,
     operation: &mut Operation,
     app: &Target,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     let volumes = &app.data.replicated;
     if let Some(single) = volumes.iter().find(|volume| volume.copies.len() < 2) {
         let failure = format!(
@@ -85,7 +104,7 @@ pub(super) fn await_copies(
             single.spec.name
         );
         let since = if operation.status.phase == Phase::Syncing {
-            operation.meta.updated_at
+            operation.phase_start()
         } else {
             draft.now
         };

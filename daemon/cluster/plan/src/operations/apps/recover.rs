@@ -4,8 +4,8 @@ use super::Target;
 use crate::apps;
 use crate::board_constraints::retarget_service;
 use crate::draft::{Draft, takes_tasks};
-use crate::operations::{Next, present};
-use model::{OperationSpec, RecoverApp, Restore};
+use crate::operations::{Failure, Next, present, unfinished_restores};
+use model::{Operation, OperationSpec, RecoverApp, Restore};
 
 pub(super) fn plan(
     draft: &Draft<'_>,
@@ -68,7 +68,12 @@ pub(super) fn plan(
 }
 
 /// The services without volumes follow too.
-pub(super) fn commit(draft: &mut Draft<'_>, app: &Target, spec: &RecoverApp) -> Result<Next, String> {
+pub(super) fn commit(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    app: &Target,
+    spec: &RecoverApp,
+) -> Result<Next, Failure> {
     let to = present(draft, &spec.to)?.clone();
     let lost = apps::lost_boards(draft, &app.members, &app.data);
     for service in app.services().filter(|service| !service.spec.is_global()) {
@@ -79,5 +84,8 @@ pub(super) fn commit(draft: &mut Draft<'_>, app: &Target, spec: &RecoverApp) -> 
             Some(&to),
         );
     }
+    let parts = super::parts_of(draft, operation);
+    let restored: Vec<String> = parts.flat_map(|part| part.spec.volumes().to_vec()).collect();
+    unfinished_restores::clear(draft, &restored);
     Ok(Next::Finish(Vec::new()))
 }

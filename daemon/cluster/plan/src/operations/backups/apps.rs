@@ -3,6 +3,7 @@
 use super::{home, is_trusted};
 use crate::apps;
 use crate::draft::Draft;
+use crate::operations::unfinished_restores;
 use model::{Backup, NodeId, NodeState, SavedApp, connected_groups};
 use std::collections::BTreeSet;
 
@@ -70,9 +71,11 @@ pub(super) fn groups(draft: &Draft<'_>, spec: &Backup) -> Vec<Vec<SavedApp>> {
         spec.volumes.is_empty() || group.iter().any(|app| wanted(spec, app).next().is_some())
     });
     for group in &mut groups {
-        let is_partial = group
-            .iter()
-            .any(|app| wanted(spec, app).any(|name| is_out_of_reach(draft, name)));
+        let is_partial = group.iter().any(|app| {
+            wanted(spec, app).any(|name| {
+                is_out_of_reach(draft, name) || unfinished_restores::app_of(draft, name).is_some()
+            })
+        });
         group.iter_mut().for_each(|app| app.is_partial = is_partial);
     }
     groups

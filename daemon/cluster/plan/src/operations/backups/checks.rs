@@ -2,16 +2,16 @@
 
 use super::{add_failure, on_leader, records};
 use crate::draft::Draft;
-use crate::operations::{Next, Outcome};
+use crate::operations::{Failure, Next, Outcome};
 use model::settings::backup::DAMAGED;
-use model::{Action, BackupOutput, BackupPlace, BackupStep, Operation, Phase, first_names};
+use model::{Action, BackupOutput, BackupPlace, BackupStep, FailureKind, Operation, Phase, first_names};
 
 /// The rule of `bramble backup check`, which reads one place after the other.
 pub(in crate::operations) fn next(
     draft: &mut Draft<'_>,
     operation: &mut Operation,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     let check = |place| on_leader(Phase::Checking, BackupStep::Check { share: false, place });
     let place = match operation.status.step.as_ref().map(|step| &step.action) {
         Some(Action::Backup(BackupStep::Check { place, .. })) => *place,
@@ -19,7 +19,7 @@ pub(in crate::operations) fn next(
     };
     match outcome {
         None => return Ok(Next::Wait),
-        Some(Err(error)) => add_failure(operation, error),
+        Some(Err(error)) => add_failure(operation, error.message),
         Some(Ok(output)) => {
             record_damage(draft, place, &output.backup);
             if !output.backup.failures.is_empty() {
@@ -38,7 +38,7 @@ pub(in crate::operations) fn next(
     }
     match operation.status.backup.take().unwrap_or_default().failures {
         failures if failures.is_empty() => Ok(Next::Finish(Vec::new())),
-        failures => Err(failures.join("\n")),
+        failures => Err(Failure::new(FailureKind::MissingData, failures.join("\n"))),
     }
 }
 

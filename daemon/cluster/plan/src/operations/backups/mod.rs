@@ -14,16 +14,16 @@ pub(super) mod apps;
 pub(super) mod checks;
 pub(super) mod records;
 pub(super) mod schedule;
-mod steps;
+pub(super) mod steps;
 mod unsaved;
 
-use super::{Next, Outcome, add_note, check_managers, opening};
+use super::{Failure, Next, Outcome, add_note, check_managers, opening, unfinished_restores};
 use crate::draft::Draft;
 use jiff::SignedDuration;
 use model::{
-    Action, Backup, BackupOutput, BackupPlace, BackupStatus, BackupStep, Contents, LocalCopy, LocalVolume,
-    Node, NodeId, Operation, OperationSpec, Phase, ReplicatedVolume, Step, first_names, is_being_filled,
-    is_of_rehearsal,
+    Action, Backup, BackupOutput, BackupPlace, BackupStatus, BackupStep, Contents, FailureKind, LocalCopy,
+    LocalVolume, Node, NodeId, Operation, OperationId, OperationSpec, Phase, ReplicatedVolume, Step,
+    first_names, is_being_filled, is_of_rehearsal,
 };
 use state::Format;
 use std::collections::BTreeSet;
@@ -94,6 +94,28 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Backup) -> Result<String, String> 
     Ok(title + spec.place.suffix())
 }
 
+/// A queued backup with this spec that has saved nothing yet, so that all its snapshots will be newer than the request.
+pub(super) fn equal_queued(draft: &Draft<'_>, spec: &Backup) -> Option<OperationId> {
+    let whole = |spec: &Backup| {
+        let volumes = apps::with_their_apps(draft, &spec.volumes).ok()?;
+        Some(Backup {
+            volumes,
+            ..spec.clone()
+        })
+    };
+    let wanted = whole(spec)?;
+    let is_equal = |other: &&Arc<Operation>| {
+        let mut status = other.status.clone();
+        steps::retract(&mut status);
+        status.backup.unwrap_or_default() == BackupStatus::default()
+            && matches!(&other.spec, OperationSpec::Backup(spec) if whole(spec).as_ref() == Some(&wanted))
+    };
+    let mut queued = draft
+        .operations()
+        .filter(|one| one.status.is_queued() && !one.cancel);
+    queued.find(is_equal).map(|found| found.id.clone())
+}
+
 fn on_leader(phase: Phase, step: BackupStep) -> Next {
     Next::Phase(phase, Some(Step::on_leader(Action::Backup(step))))
 }
@@ -104,7 +126,7 @@ pub(super) fn next_of_apps(
     operation: &mut Operation,
     mut spec: Backup,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     if operation.status.phase == Phase::Pending && !spec.volumes.is_empty() {
         spec.volumes = apps::with_their_apps(draft, &spec.volumes)?;
         operation.spec = OperationSpec::Backup(spec.clone());
@@ -117,15 +139,11 @@ pub(super) fn next(
     operation: &mut Operation,
     spec: &Backup,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
-    schedule::check_duration(draft, operation)?;
+) -> Result<Next, Failure> {
     if let Some(step) = operation.status.step.clone() {
-        let Some(outcome) = outcome.or_else(|| steps::check_boards(draft, &step).err().map(Err)) else {
+        let Some(outcome) = outcome else {
             return Ok(Next::Wait);
         };
-        if steps::is_to_be_repeated(draft, operation, spec, &step, &outcome) {
-            return Ok(Next::Phase(Phase::Saving, None));
-        }
         absorb(draft, operation, spec, &step, outcome);
     }
     let (phase, place) = (operation.status.phase, spec.place);
@@ -151,7 +169,8 @@ pub(super) fn next(
     }
     let failures = operation.status.backup.take().unwrap_or_default().failures;
     if !failures.is_empty() {
-        return Err(format!("the backup is incomplete:\n  {}", failures.join("\n  ")));
+        let message = format!("the backup is incomplete:\n  {}", failures.join("\n  "));
+        return Err(Failure::new(FailureKind::MissingData, message));
     }
     if spec.volumes.is_empty() {
         schedule::record_success(draft, operation);
@@ -181,7 +200,7 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step:
     let output = match outcome {
         Ok(output) => output.backup,
         Err(error) if shares.is_empty() => {
-            return add_failure(operation, phase_failure(operation.status.phase, &error));
+            return add_failure(operation, phase_failure(operation.status.phase, &error.message));
         }
         Err(error) => {
             let boards: Vec<String> = shares.iter().map(|(node, _)| draft.node_name(node)).collect();
@@ -229,7 +248,14 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step:
             .iter()
             .filter(|app| app.volumes.contains(name))
             .flat_map(|app| &app.volumes);
-        if spec.volumes.is_empty() || siblings.all(|sibling| spec.volumes.contains(sibling)) {
+        if let Some(app) = unfinished_restores::app_of(draft, name) {
+            let failure = format!(
+                "the volumes of {app} may be of two moments: repeat its restore (bramble restore --app {app})"
+            );
+            if !status.failures.contains(&failure) {
+                status.failures.push(failure);
+            }
+        } else if spec.volumes.is_empty() || siblings.all(|sibling| spec.volumes.contains(sibling)) {
             records::record(draft, spec.place, &saved);
         }
         status.attempted.insert(saved.name);
@@ -297,6 +323,6 @@ fn await_open(draft: &mut Draft<'_>, operation: &Operation, spec: &Backup) -> Op
     if operation.status.phase != Phase::Saving {
         return Some(Next::Phase(Phase::Saving, None));
     }
-    draft.wake(draft.deadline(operation.meta.updated_at, OPEN_TIMEOUT)?);
+    draft.wake(draft.deadline(operation.phase_start(), OPEN_TIMEOUT)?);
     Some(Next::Wait)
 }

@@ -2,9 +2,11 @@
 
 use crate::draft::Draft;
 use crate::draft::time::{after, wait};
+use crate::operations::Failure;
+use crate::operations::claims::{self, Resource};
 use jiff::SignedDuration;
 use model::settings::backup::{FAILED, FAILURES, FOREIGN, KEEP, LAST, SCHEDULE, UNFINISHED};
-use model::{Backup, BackupPlace, Operation, OperationSpec};
+use model::{Backup, BackupPlace, Operation, OperationSpec, Phase};
 use spec::Schedule;
 use std::time::Duration;
 
@@ -37,16 +39,8 @@ fn apply_to(draft: &mut Draft<'_>, place: BackupPlace, schedule: &Schedule) {
     let Some(secret) = draft.backup_secret(place) else {
         return;
     };
-    // A cluster that is being restored is not worth saving yet.
-    let is_in_the_way = |one: &Operation| match one.spec {
-        OperationSpec::Backup(_) => one.is_automatic,
-        OperationSpec::RestoreCluster(_) => true,
-        _ => false,
-    };
     if draft.backup_setting(place, FOREIGN).is_some()
-        || draft
-            .operations()
-            .any(|one| is_in_the_way(one) && !one.status.state.has_ended())
+        || claims::check(draft, None, &[Resource::Schedule.exclusive()]).is_err()
     {
         return;
     }
@@ -94,11 +88,18 @@ fn begin(draft: &mut Draft<'_>, place: BackupPlace, message: &str) {
     draft.set_backup_setting(place, UNFINISHED, Some(true));
 }
 
-/// Fails a scheduled backup whose time is over.
-pub(super) fn check_duration(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), String> {
-    if operation.is_automatic {
+/// Fails a scheduled backup whose time is over, or the backup of an automatic update.
+pub(in crate::operations) fn check_duration(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+) -> Result<(), Failure> {
+    let is_saving =
+        matches!(operation.spec, OperationSpec::Backup(_)) || operation.status.phase == Phase::Saving;
+    if operation.is_automatic && is_saving {
         let end = draft.deadline(operation.meta.created_at, MAX_DURATION);
-        draft.wake(end.ok_or("timed out after 23 hours. The next backup reuses the data uploaded so far")?);
+        draft.wake(end.ok_or_else(|| {
+            Failure::timeout("timed out after 23 hours. The next backup reuses the data uploaded so far")
+        })?);
     }
     Ok(())
 }

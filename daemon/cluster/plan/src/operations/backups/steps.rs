@@ -1,21 +1,14 @@
-//! The steps that save volumes, and the wait for a board that is away.
+//! The steps that save volumes.
 
-use super::{apps, home, is_saved, is_trusted, unattempted};
+use super::{apps, home, is_saved, is_trusted, unattempted, volumes_saved_by};
 use crate::draft::Draft;
-use crate::operations::{Next, Outcome, add_note, lock_holder, present};
-use jiff::SignedDuration;
-use model::settings::backup::REPOSITORY;
+use crate::operations::{Next, absence, add_note, claims};
 use model::{
-    Action, Backup, BackupStatus, BackupStep, Node, NodeId, NodeState, Operation, Phase, Protocol, Save,
-    SavedApp, Step, Timestamp,
+    Action, Backup, BackupStatus, BackupStep, Node, NodeId, NodeState, Operation, OperationStatus, Phase,
+    Save, SavedApp, Step,
 };
 use state::Format;
 use std::collections::BTreeSet;
-
-/// A board that went down is waited for so long: it may be restarting.
-const AWAY: SignedDuration = SignedDuration::from_mins(2);
-/// The steps that one backup repeats because a board was away.
-const MAX_RETRIES: u32 = 3;
 
 /// The boards of a step that saves volumes, each with its share.
 pub(super) fn shares(step: &Step) -> Vec<(&NodeId, &Save)> {
@@ -28,11 +21,23 @@ pub(super) fn shares(step: &Step) -> Vec<(&NodeId, &Save)> {
     }
 }
 
-/// Checks that all boards of a step are still there.
-pub(super) fn check_boards(draft: &Draft<'_>, step: &Step) -> Result<(), String> {
-    shares(step)
-        .iter()
-        .try_for_each(|(node, _)| present(draft, node).map(drop))
+/// The volumes whose files a step reads.
+pub(in crate::operations) fn volumes_read_by(draft: &Draft<'_>, step: &Step) -> Vec<String> {
+    let mut names = BTreeSet::new();
+    for (node, share) in shares(step) {
+        names.extend(
+            share
+                .apps
+                .iter()
+                .flat_map(|app| &app.volumes)
+                .chain(&share.volumes)
+                .cloned(),
+        );
+        if share.volumes.is_empty() && step.node.is_some() {
+            names.extend(volumes_saved_by(node, draft.local_volumes(), draft.volumes()));
+        }
+    }
+    names.into_iter().collect()
 }
 
 /// True if the board may have some of the volumes. The store does not track anonymous volumes, so any board may have an unknown one.
@@ -45,63 +50,47 @@ fn may_have(draft: &Draft<'_>, spec: &Backup, node: &NodeId) -> bool {
     spec.volumes.is_empty() || spec.volumes.iter().any(has)
 }
 
-/// True if the backup needs the board for volumes that the store knows, or for the repository.
-fn is_needed(draft: &Draft<'_>, spec: &Backup, node: &Node) -> bool {
+/// The boards that have a copy of one of these volumes. A replicated volume may be opened on either of its boards.
+pub(in crate::operations) fn boards_with(draft: &Draft<'_>, volumes: &[String]) -> Vec<NodeId> {
+    let has = |node: &NodeId, name: &String| match draft.volume_named(name) {
+        Some(replicated) => replicated.copy_on(node).is_some(),
+        None => draft
+            .local_volume(name)
+            .is_some_and(|local| local.copy_on(node).is_some()),
+    };
+    let all = draft.nodes().map(|node| node.id.clone());
+    all.filter(|node| volumes.iter().any(|name| has(node, name)))
+        .collect()
+}
+
+/// The boards that a backup needs for volumes that the store knows, or for the repository.
+pub(in crate::operations) fn needed_boards(draft: &Draft<'_>, spec: &Backup) -> Vec<NodeId> {
     let is_wanted = |name: &String| spec.volumes.is_empty() || spec.volumes.contains(name);
-    let repository = draft.backup_setting(spec.place, REPOSITORY).unwrap_or_default();
-    let place = repository.split_once(":/");
-    let own = super::volumes_saved_by(&node.id, draft.local_volumes(), draft.volumes());
-    place.is_some_and(|(board, _)| board == node.description.hostname)
-        || is_trusted(draft, node) && own.iter().any(is_wanted)
+    let trusted = draft.nodes().filter(|node| is_trusted(draft, node));
+    trusted
+        .map(|node| node.id.clone())
+        .filter(|node| {
+            volumes_saved_by(node, draft.local_volumes(), draft.volumes())
+                .iter()
+                .any(is_wanted)
+        })
+        .chain(absence::repository_board(draft, spec.place))
+        .collect()
 }
 
-/// The end of the wait for a needed board that has just gone down.
-fn awaited_until(draft: &Draft<'_>, spec: &Backup) -> Option<Timestamp> {
-    let down = draft.nodes().filter(|node| node.status.state == NodeState::Down);
-    let ends = down.filter_map(|node| {
-        Some((
-            node,
-            draft.deadline(draft.reports.nodes.get(&node.id)?.since, AWAY)?,
-        ))
-    });
-    ends.filter(|(node, _)| is_needed(draft, spec, node))
-        .map(|(_, end)| end)
-        .max()
-}
-
-/// True if a step has failed while a board is away. The step then counts as not taken.
-pub(super) fn is_to_be_repeated(
-    draft: &Draft<'_>,
-    operation: &mut Operation,
-    spec: &Backup,
-    step: &Step,
-    outcome: &Outcome,
-) -> bool {
-    let has_failed = outcome
-        .as_ref()
-        .map_or(true, |output| !output.backup.failures.is_empty());
-    let (phase, status) = (
-        operation.status.phase,
-        operation.status.backup.get_or_insert_default(),
-    );
-    if !has_failed
-        || phase == Phase::Pruning
-        || status.retries >= MAX_RETRIES
-        || awaited_until(draft, spec).is_none()
-    {
-        return false;
+/// Takes the current step back if it saves volumes, as if it had not been chosen.
+pub(in crate::operations) fn retract(status: &mut OperationStatus) {
+    let Some(step) = status.step.take_if(|step| !shares(step).is_empty()) else {
+        return;
+    };
+    let backup = status.backup.get_or_insert_default();
+    if step.node.is_some() {
+        backup.asked.pop();
+        return;
     }
-    status.retries += 1;
-    match &step.node {
-        Some(_) => drop(status.asked.pop()),
-        None => {
-            let saved = shares(step).into_iter().flat_map(|(_, share)| &share.apps);
-            for app in saved {
-                status.together.remove(&app.name);
-            }
-        }
+    for app in shares(&step).into_iter().flat_map(|(_, share)| &share.apps) {
+        backup.together.remove(&app.name);
     }
-    true
 }
 
 /// The next step that saves volumes; none once all boards were asked.
@@ -110,8 +99,8 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Back
         true => Next::Phase(Phase::Saving, None),
         false => Next::Wait,
     };
-    if let Some(end) = awaited_until(draft, spec) {
-        draft.wake(end);
+    let needed = needed_boards(draft, spec);
+    if absence::awaited(draft, operation, &needed).is_some() {
         return Some(wait);
     }
     let groups = apps::groups(draft, spec);
@@ -131,7 +120,7 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Back
         // A volume may have moved to a board that was asked already.
         None => {
             let missed = unattempted(draft, spec, status);
-            if lock_holder(draft, &missed).is_some() {
+            if claims::check_volumes(draft, &missed).is_err() {
                 return Some(wait);
             }
             let on = |node: &NodeId| {
@@ -212,11 +201,7 @@ fn together(
         {
             continue;
         }
-        let older = boards
-            .iter()
-            .find(|node| node.protocol() < Protocol::V3)
-            .map(|node| draft.node_name(&node.id));
-        if let Some(board) = older.or_else(|| draft.manager_before(Format::Apps)) {
+        if let Some(board) = draft.manager_before(Format::Apps) {
             for SavedApp { name, .. } in group {
                 let note = format!(
                     "the volumes of {name} are saved board by board, not at one moment: {board} runs an older release"

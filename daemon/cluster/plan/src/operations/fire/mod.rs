@@ -16,15 +16,15 @@ pub use store::{Fire, after_fire};
 
 use super::apps::{begin_part, enter};
 use super::backups::records;
-use super::{Next, Outcome, add_note, lost_volumes, present};
+use super::{Failure, Next, Outcome, add_note, lost_volumes, present};
 use crate::apps::{self, data::is_gone};
 use crate::constraint_enforcer::can_hold;
 use crate::draft::Draft;
 use crate::orchestrator::update::bump_version;
 use jiff::SignedDuration;
 use model::{
-    Action, BackupStep, Contents, LocalCopy, LostImage, LostVolume, NodeId, NodeState, Operation,
-    OperationSpec, OperationState, Phase, Recovery, Restore, RestoreCluster, RestoreLost, Step,
+    Action, BackupStep, Contents, FailureKind, LocalCopy, LostImage, LostVolume, NodeId, NodeState,
+    Operation, OperationSpec, OperationState, Phase, Recovery, Restore, RestoreCluster, RestoreLost, Step,
     size_in_words,
 };
 use std::collections::BTreeMap;
@@ -240,7 +240,9 @@ fn place(draft: &Draft<'_>, recovery: &mut Recovery) {
             size_in_words(backup.bytes),
             backup.snapshot.get(..8).unwrap_or_default(),
         );
-        let (reason, option) = match recovery.volumes.iter().any(|other| other.name == name) {
+        let is_twin = recovery.volumes.iter().any(|other| other.name == name);
+        recovery.has_failed |= !is_twin;
+        let (reason, option) = match is_twin {
             true => (
                 "another board's volume of that name is restored".to_owned(),
                 "--as NAME",
@@ -340,10 +342,10 @@ fn finish(draft: &Draft<'_>, operation: &mut Operation, recovery: &mut Recovery)
     for text in std::mem::take(&mut recovery.missing) {
         add_note(&mut operation.status, format!("not back: {text}"));
     }
-    // The operation takes effect all the same.
-    operation.status.error = recovery
-        .has_failed
-        .then(|| "some backups could not be restored".to_owned());
+    if recovery.has_failed {
+        Failure::new(FailureKind::MissingData, "some backups could not be restored")
+            .record(&mut operation.status);
+    }
     let mut containers: BTreeMap<NodeId, Vec<_>> = BTreeMap::new();
     for (node, id) in std::mem::take(&mut recovery.containers) {
         containers.entry(node).or_default().push(id);

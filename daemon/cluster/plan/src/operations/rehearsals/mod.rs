@@ -11,7 +11,7 @@ pub(super) mod schedule;
 pub use copy::{RehearsalCopy, rehearsal_copy};
 
 use super::backups::{self, records};
-use super::{Next, Outcome, add_note, check_managers};
+use super::{Failure, Next, Outcome, absence, add_note, check_managers};
 use crate::apps;
 use crate::constraint_enforcer::reserved;
 use crate::draft::{Draft, takes_tasks};
@@ -19,9 +19,8 @@ use crate::orchestrator::update::settings::start_limit;
 use crate::{new_task, platforms};
 use jiff::SignedDuration;
 use model::{
-    Action, BackupStep, Contents, NodeId, Operation, OperationSpec, Phase, Protocol, RehearsalProgress,
-    Rehearsals, Rehearse, Restore, Service, Step, StepOutput, TaskState, VolumeBackup, rehearsal_name,
-    size_in_words,
+    Action, BackupStep, Contents, FailureKind, NodeId, Operation, Phase, RehearsalProgress, Rehearsals,
+    Rehearse, Restore, Service, Step, StepOutput, TaskState, VolumeBackup, rehearsal_name, size_in_words,
 };
 use state::Format;
 use std::sync::Arc;
@@ -72,16 +71,6 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Rehearse) -> Result<String, String
     backups::check_set_up(draft, spec.place)?;
     check_managers(draft, Format::Apps)?;
     backups_of(draft, spec)?;
-    // Each counts on the room that it has found.
-    let is_open = |one: &&Arc<Operation>| {
-        matches!(one.spec, OperationSpec::Rehearse(_)) && !one.status.state.has_ended()
-    };
-    if let Some(other) = draft.operations().find(is_open) {
-        return Err(format!(
-            "\"{}\" is under way: see bramble operation follow {}",
-            other.title, other.id
-        ));
-    }
     match copy::members(draft, &spec.app)
         .iter()
         .all(|member| member.spec.is_job())
@@ -105,7 +94,7 @@ pub(super) fn next(
     operation: &mut Operation,
     spec: &Rehearse,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     match (operation.status.phase, outcome) {
         (Phase::Pending, _) => {
             progress(operation).volumes = backups_of(draft, spec)?;
@@ -120,7 +109,9 @@ pub(super) fn next(
             }
         }
         (Phase::Restoring, Some(restored)) => {
-            restored.map_err(|error| format!("its backup can't be restored: {error}"))?;
+            restored.map_err(|error| {
+                Failure::new(error.kind, format!("its backup can't be restored: {error}"))
+            })?;
             progress(operation).restored += 1;
             Ok(restore_next(operation, spec))
         }
@@ -158,12 +149,11 @@ fn has_room(draft: &Draft<'_>, operation: &Operation, spec: &Rehearse, found: &S
 }
 
 /// Boards with a data disk are asked first, which spares the cards; then those with the fewest tasks.
-fn ask_next_board(draft: &Draft<'_>, operation: &mut Operation, spec: &Rehearse) -> Result<Next, String> {
+fn ask_next_board(draft: &Draft<'_>, operation: &mut Operation, spec: &Rehearse) -> Result<Next, Failure> {
     let (members, asked) = (copy::members(draft, &spec.app), progress(operation).asked.clone());
     let usable = draft.nodes().filter(|node| {
         takes_tasks(node)
             && backups::is_trusted(draft, node)
-            && node.protocol() >= Protocol::V3
             && draft.ailment(&node.id).is_none()
             && !asked.contains(&node.id)
             && members.iter().all(|member| platforms::allow(draft, member, node))
@@ -187,7 +177,8 @@ fn ask_next_board(draft: &Draft<'_>, operation: &mut Operation, spec: &Rehearse)
             "no board has room for {} of files and {} of memory",
             size_in_words(disk),
             size_in_words(memory)
-        ));
+        )
+        .into());
     };
     progress(operation).asked.push(node.id.clone());
     Ok(Next::Phase(
@@ -220,16 +211,16 @@ fn restore_next(operation: &mut Operation, spec: &Rehearse) -> Next {
 }
 
 /// Waits until each program of the copy has run for a while. A task with a health check runs only once it is healthy.
-fn watch(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Rehearse) -> Result<Next, String> {
+fn watch(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Rehearse) -> Result<Next, Failure> {
     if let Some(node) = progress(operation).asked.last() {
-        super::present(draft, node)?;
+        absence::check_not_lost(draft, node)?;
     }
     let (members, copies) = (
         copy::members(draft, &spec.app),
         draft.members_of(&rehearsal_name(&operation.id)),
     );
     if copies.is_empty() {
-        return Err("its services were removed".to_owned());
+        return Err("its services were removed".to_owned().into());
     }
     let healthy_times = members
         .iter()
@@ -241,7 +232,7 @@ fn watch(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Rehearse) -> R
         .max()
         .unwrap_or_default();
     let (end, mut is_proved) = (
-        draft.deadline(operation.meta.updated_at, limit.saturating_add(steady)),
+        draft.deadline(operation.phase_start(), limit.saturating_add(steady)),
         true,
     );
     for service in copies.iter().filter(|service| !service.spec.is_job()) {
@@ -255,7 +246,12 @@ fn watch(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Rehearse) -> R
         match (rest, end) {
             (Some(None), _) => continue,
             (_, Some(end)) if !has_given_up => draft.wake(rest.flatten().unwrap_or(end)),
-            _ => return Err(why_unhealthy(draft, service)),
+            _ => {
+                return Err(Failure::new(
+                    FailureKind::Unhealthy,
+                    why_unhealthy(draft, service),
+                ));
+            }
         }
         is_proved = false;
     }
@@ -317,12 +313,7 @@ fn clean_up(operation: &Operation) -> Vec<Step> {
 /// A rehearsal that restored nothing, or lost its board, says nothing about the backup.
 pub(super) fn undo(draft: &mut Draft<'_>, operation: &Operation, spec: &Rehearse) -> Vec<Step> {
     let has_begun = !matches!(operation.status.phase, Phase::Pending | Phase::Measuring);
-    let board = operation
-        .status
-        .rehearsal
-        .as_ref()
-        .and_then(|progress| progress.asked.last());
-    let is_verdict = has_begun && board.is_some_and(|node| super::present(draft, node).is_ok());
+    let is_verdict = has_begun && operation.status.error_kind != Some(FailureKind::BoardLost);
     record(draft, spec, |rehearsals, _| {
         match operation.status.error.clone() {
             Some(error) if is_verdict => rehearsals.failure = Some(error),

@@ -5,6 +5,7 @@ use crate::apps;
 use crate::draft::Draft;
 use crate::draft::time::after;
 use crate::operations::begin_automatic;
+use crate::operations::claims::{self, Resource};
 use jiff::SignedDuration;
 use model::settings::backup::{FAILED, LAST, SCHEDULE, UNFINISHED};
 use model::{BackupPlace, OperationSpec, Rehearse, Service};
@@ -31,7 +32,7 @@ pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
     if draft.now < after(last, WINDOW.0) {
         return draft.wake(after(last, WINDOW.0));
     }
-    if draft.operations().any(|one| !one.status.state.has_ended()) {
+    if claims::check(draft, None, &[Resource::Cluster.exclusive()]).is_err() {
         return;
     }
     let due = apps::all(draft)

@@ -7,11 +7,12 @@
 
 pub(super) mod releases;
 
-use super::{Next, Outcome, add_note, check_managers, older_release, present};
+use super::claims::{self, Resource};
+use super::{Failure, Next, Outcome, add_note, check_managers, older_release, present};
 use crate::draft::Draft;
 use jiff::SignedDuration;
 use model::{
-    Action, BundlePlaces, Node, NodeId, NodeRole, Operation, OperationSpec, Phase, Protocol, Service,
+    Action, BundlePlaces, FailureKind, Node, NodeId, NodeRole, Operation, Phase, Protocol, Service,
     ServiceId, Step, SystemProgress, SystemStep, TaskState, UpdateActivity, UpdateSystem, first_names,
     is_of_rehearsal,
 };
@@ -41,15 +42,6 @@ pub(super) fn check(draft: &Draft<'_>, spec: &UpdateSystem) -> Result<String, St
                 .to_owned(),
         );
     }
-    if let Some(other) = draft
-        .operations()
-        .find(|one| is_update(one) && !one.status.state.has_ended())
-    {
-        return Err(format!(
-            "\"{}\" is under way: see bramble operation follow {}",
-            other.title, other.id
-        ));
-    }
     check_managers(draft, Format::Apps)?;
     let cluster = look(draft);
     if let Some(board) = cluster
@@ -63,10 +55,6 @@ pub(super) fn check(draft: &Draft<'_>, spec: &UpdateSystem) -> Result<String, St
         [] => Ok(format!("update the boards to {version}")),
         ref blockers => Err(blockers.join("; ")),
     }
-}
-
-fn is_update(operation: &Operation) -> bool {
-    matches!(operation.spec, OperationSpec::UpdateSystem(_))
 }
 
 fn look(draft: &Draft<'_>) -> Cluster {
@@ -125,7 +113,7 @@ pub(super) fn next(
     operation: &mut Operation,
     spec: &UpdateSystem,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     let mut progress = operation.status.system.take().unwrap_or_else(|| {
         Box::new(SystemProgress {
             holders: spec.bundle.holders.clone(),
@@ -153,7 +141,7 @@ impl Update<'_> {
         draft: &mut Draft<'_>,
         operation: &mut Operation,
         outcome: Option<Outcome>,
-    ) -> Result<Next, String> {
+    ) -> Result<Next, Failure> {
         let (mut cluster, version) = (look(draft), &self.spec.bundle.version);
         rollout::observe(&mut self.progress.rollout, &cluster, version);
         if let Some(Step {
@@ -191,11 +179,16 @@ impl Update<'_> {
         node: &NodeId,
         action: &Action,
         outcome: Outcome,
-    ) -> Result<(), String> {
+    ) -> Result<(), Failure> {
         match outcome {
             // The board is waited for, and then asked again.
             Err(_) if present(draft, node).is_err() => {}
-            Err(error) => return Err(stopped(&format!("{}: {error}", draft.node_name(node)))),
+            Err(error) => {
+                return Err(stopped(
+                    error.kind,
+                    &format!("{}: {error}", draft.node_name(node)),
+                ));
+            }
             Ok(output) if matches!(action, Action::System(SystemStep::Write(_))) => {
                 self.progress.written.insert(node.clone());
                 self.progress.holders.retain(|holder| holder != node);
@@ -208,7 +201,7 @@ impl Update<'_> {
         Ok(())
     }
 
-    fn write(&mut self, draft: &mut Draft<'_>, board: &ClusterNode) -> Result<Next, String> {
+    fn write(&mut self, draft: &mut Draft<'_>, board: &ClusterNode) -> Result<Next, Failure> {
         if !board.ready || board.trial {
             self.note(draft, Some(&board.id), "waiting for it to connect");
             return self.wait(draft);
@@ -230,12 +223,10 @@ impl Update<'_> {
         draft: &mut Draft<'_>,
         operation: &mut Operation,
         cluster: &Cluster,
-    ) -> Result<Next, String> {
+    ) -> Result<Next, Failure> {
         let version = &self.spec.bundle.version;
         let turn = rollout::next_step(cluster, &self.progress.rollout, version);
-        let other = draft
-            .operations()
-            .find(|one| one.id != operation.id && !one.status.state.has_ended());
+        let other = claims::check(draft, Some(operation), &[Resource::Cluster.exclusive()]).err();
         if let Some(other) = other.filter(|_| matches!(turn, Turn::Begin(_))) {
             // Without a timeout: a first backup takes hours.
             self.note(
@@ -279,8 +270,13 @@ impl Update<'_> {
                     .insert(id, board.and_then(|board| board.failed.clone()));
                 Some(step)
             }
-            Turn::Fail(id, why) => return Err(stopped(&format!("{}: {why}", cluster.name(&id)))),
-            Turn::Stop(why) => return Err(stopped(&why)),
+            Turn::Fail(id, why) => {
+                return Err(stopped(
+                    FailureKind::Step,
+                    &format!("{}: {why}", cluster.name(&id)),
+                ));
+            }
+            Turn::Stop(why) => return Err(stopped(FailureKind::Precondition, &why)),
             Turn::Done => return Ok(Next::Finish(discards(&self.progress.holders))),
             Turn::AwaitEmpty(_)
             | Turn::AwaitAnswer(_)
@@ -306,7 +302,7 @@ impl Update<'_> {
     }
 
     /// Waits until the activity has timed out.
-    fn wait(&self, draft: &mut Draft<'_>) -> Result<Next, String> {
+    fn wait(&self, draft: &mut Draft<'_>) -> Result<Next, Failure> {
         let (activity, minutes) = (
             self.progress.activity.clone().unwrap_or_default(),
             self.spec.minutes.min(MAX_MINUTES),
@@ -317,18 +313,18 @@ impl Update<'_> {
                 .node
                 .map(|node| format!("{}: ", draft.node_name(&node)))
                 .unwrap_or_default();
-            return Err(stopped(&format!(
-                "{board}timed out after {minutes} minutes while {}",
-                activity.text
-            )));
+            return Err(stopped(
+                FailureKind::Timeout,
+                &format!("{board}timed out after {minutes} minutes while {}", activity.text),
+            ));
         };
         draft.wake(end);
         Ok(Next::Wait)
     }
 }
 
-fn stopped(why: &str) -> String {
-    rollout::explain_stop(&Cluster::default(), why)
+fn stopped(kind: FailureKind, why: &str) -> Failure {
+    Failure::new(kind, rollout::explain_stop(&Cluster::default(), why))
 }
 
 fn discards(holders: &[NodeId]) -> Vec<Step> {

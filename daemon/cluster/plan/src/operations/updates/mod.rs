@@ -6,7 +6,6 @@
 //! ```
 
 mod data;
-pub(super) mod hold;
 mod readiness;
 mod record;
 pub(super) mod restore;
@@ -14,12 +13,15 @@ mod saving;
 pub(super) mod update;
 mod watch;
 
+use super::claims::{Claim, Resource};
+use super::stops;
 use crate::Reports;
 use crate::draft::time::after;
 use crate::draft::{Draft, Subject};
 use jiff::SignedDuration;
 use model::{
-    ImageUpdateState, ImageUpdateStatus, OperationSpec, Service, Timestamp, UPDATE_LABEL, UpdateApp,
+    ImageUpdateState, ImageUpdateStatus, Operation, OperationSpec, Phase, ReplicatedVolume, Service,
+    Timestamp, UPDATE_LABEL, UpdateApp,
 };
 use rand::Rng;
 use readiness::Readiness;
@@ -94,6 +96,32 @@ fn status(draft: &Draft<'_>, service: &Service) -> ImageUpdateStatus {
         check: record::check(draft, service).cloned(),
         updates,
     }
+}
+
+/// The lock that an update has while it pulls a service's image.
+pub(super) fn registry_lock(service: &Service) -> Claim {
+    Resource::Registry(service.spec.registry().to_owned()).exclusive()
+}
+
+/// The volumes that an update saves.
+pub(super) fn saved_volumes(draft: &Draft<'_>, operation: &Operation) -> Vec<String> {
+    let services = operation.updated_services().filter_map(|id| draft.service(id));
+    let copies = services.flat_map(|service| data::to_save(draft, service).unwrap_or_default());
+    data::names(&copies.collect())
+}
+
+/// True if an update or restore needs a replicated volume open: a service that is held or keeps failing may have no task that opens it.
+pub(super) fn needs_open(draft: &Draft<'_>, operation: &Operation, volume: &ReplicatedVolume) -> bool {
+    let name = &volume.spec.name;
+    let updated = operation.spec.updated_service().and_then(|id| draft.service(id));
+    let is_mounted = |service: &Arc<Service>| {
+        let members = draft.members_of(service.app());
+        members
+            .iter()
+            .any(|member| member.spec.task_template.mounts_volume(name))
+    };
+    stops::held_volumes(operation).contains(name)
+        || operation.status.phase == Phase::Saving && updated.is_some_and(is_mounted)
 }
 
 /// The other services of a service's app.

@@ -3,11 +3,12 @@
 use super::{data, record};
 use crate::draft::Draft;
 use crate::draft::time::{after, wait};
-use crate::operations::{apps, check_managers, lock_holder};
+use crate::operations::check_managers;
+use crate::operations::claims::{self, Conflict, Resource};
 use jiff::SignedDuration;
 use model::{
-    AppPostponement, AppUpdateMode, AppUpdates, Backoff, NewerImage, NodeState, Operation, OperationSpec,
-    Service, ServiceId, TaskState, Timestamp, UpdateState, short_digest, tag_and_digest,
+    AppPostponement, AppUpdateMode, AppUpdates, Backoff, NewerImage, NodeState, Operation, Service,
+    ServiceId, TaskState, Timestamp, UpdateState, short_digest, tag_and_digest,
 };
 use spec::{UpdatePolicy, UpdateWindow};
 use state::Format;
@@ -37,8 +38,13 @@ pub(super) enum Readiness {
 
 pub(super) fn of(draft: &Draft<'_>, service: &Service, updates: &AppUpdates) -> Readiness {
     let readiness = regardless_of_others(draft, service, updates);
-    let has_turn =
-        || apps::check_idle(draft, service.app()).and_then(|()| check_registry_free(draft, service));
+    let has_turn = || {
+        let wanted = [
+            Resource::App(service.app().to_owned()).exclusive(),
+            super::registry_lock(service),
+        ];
+        claims::check(draft, None, &wanted).map_err(Conflict::refusal)
+    };
     match readiness {
         Readiness::Due(_) => {
             has_turn().map_or_else(|reason| Readiness::Waiting(reason, None), |()| readiness)
@@ -174,10 +180,7 @@ pub(super) fn check_steady(draft: &Draft<'_>, service: &Service) -> Result<(), S
         return Err("not all of the service's tasks are running".to_owned());
     }
     let volumes = data::names(&data::to_save(draft, service)?);
-    match lock_holder(draft, &volumes) {
-        Some((volume, other)) => Err(format!("volume {volume} is in use by \"{}\"", other.title)),
-        None => Ok(()),
-    }
+    claims::check_volumes(draft, &volumes).map_err(Conflict::refusal)
 }
 
 /// True if a service keeps failing, or waits for another service of its app that does.
@@ -211,16 +214,4 @@ pub(super) fn running_since(draft: &Draft<'_>, service: &Service) -> Option<Time
         latest = latest.max(Some(task.status.timestamp));
     }
     latest
-}
-
-/// One pull at a time from each registry: that spares its limit, and a registry that hangs delays only its own images.
-fn check_registry_free(draft: &Draft<'_>, service: &Service) -> Result<(), String> {
-    let mut open = draft.operations().filter(|one| !one.status.state.has_ended());
-    let other = open.find(|one| match &one.spec {
-        OperationSpec::UpdateApp(spec) if super::update::is_fetching(one) => draft
-            .service(&spec.service)
-            .is_some_and(|other| other.spec.registry() == service.spec.registry()),
-        _ => false,
-    });
-    other.map_or(Ok(()), |other| Err(format!("\"{}\" comes first", other.title)))
 }

@@ -1,13 +1,16 @@
 //! The return of an app to the data from before a failed update, or of a chosen backup. Only a user starts it, as it discards newer writes.
 //!
 //! ```text
-//!  stopping → restoring, volume by volume → commit: the service gets new tasks
+//!  pending, until it has all its boards' turns → stopping → restoring, volume by volume → commit: the service gets new tasks
 //! ```
-//! Meanwhile the orchestrator stops the tasks that mount the volumes, and does not start their successors ([`hold`]).
+//! Meanwhile the orchestrator stops the tasks that mount the volumes, and does not start their successors ([`stops`]).
 
-use super::{hold, record, siblings};
+use super::{record, siblings};
 use crate::draft::Draft;
-use crate::operations::{Next, Outcome, add_note, apps, backups, check_managers, opening, present};
+use crate::operations::{
+    Failure, Next, Outcome, absence, add_note, backups, check_managers, opening, present, stops,
+    unfinished_restores,
+};
 use crate::orchestrator::update::bump_version;
 use jiff::SignedDuration;
 use model::{
@@ -26,10 +29,6 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RestoreApp) -> Resu
     if !spec.snapshots.is_empty() {
         check_managers(draft, Format::Apps)?;
     }
-    apps::check_idle(
-        draft,
-        draft.service(&spec.service).map_or("", |service| service.app()),
-    )?;
     check_managers(draft, Format::Upkeep)?;
     for snapshot in snapshots
         .iter()
@@ -82,12 +81,47 @@ fn home(draft: &Draft<'_>, snapshot: &AppSnapshot) -> NodeId {
     moved.map_or(&snapshot.node, |copy| &copy.node).clone()
 }
 
+/// The boards of the local volumes that are still to be restored.
+pub(in crate::operations) fn homes(
+    draft: &Draft<'_>,
+    operation: &Operation,
+    spec: &RestoreApp,
+) -> Vec<NodeId> {
+    let left = match &operation.status.app {
+        Some(progress) => progress.snapshots.clone(),
+        None => offered(draft, spec).unwrap_or_default(),
+    };
+    let local = left
+        .iter()
+        .filter(|one| draft.volume_named(&one.volume).is_none());
+    local.map(|snapshot| home(draft, snapshot)).collect()
+}
+
+/// All boards that may get one of the remaining steps.
+pub(in crate::operations) fn boards(
+    draft: &Draft<'_>,
+    operation: &Operation,
+    spec: &RestoreApp,
+) -> Vec<NodeId> {
+    let replicated = spec.volumes.iter().filter_map(|name| draft.volume_named(name));
+    let copies = replicated
+        .flat_map(|volume| &volume.copies)
+        .map(|copy| copy.node.clone());
+    copies.chain(homes(draft, operation, spec)).collect()
+}
+
 pub(in crate::operations) fn next(
     draft: &mut Draft<'_>,
     operation: &mut Operation,
     spec: &RestoreApp,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
+    if operation.status.step.is_none() {
+        // No volume is replaced if another can't be.
+        homes(draft, operation, spec)
+            .iter()
+            .try_for_each(|node| absence::check_not_lost(draft, node))?;
+    }
     if operation.status.phase == Phase::Pending {
         operation.status.app.get_or_insert_default().snapshots = offered(draft, spec)?;
         return Ok(Next::Phase(Phase::Stopping, None));
@@ -99,8 +133,9 @@ pub(in crate::operations) fn next(
     let name = &snapshot.volume;
     match (operation.status.step.is_some(), outcome) {
         (true, None) => Ok(Next::Wait),
-        (true, Some(Err(error))) => Err(format!(
-            "{name} was not restored: {error}. Remove the cause, and repeat the restore"
+        (true, Some(Err(error))) => Err(Failure::new(
+            error.kind,
+            format!("{name} was not restored: {error}. Remove the cause, and repeat the restore"),
         )),
         (true, Some(Ok(_))) => {
             operation.status.app.get_or_insert_default().snapshots.pop();
@@ -109,13 +144,16 @@ pub(in crate::operations) fn next(
             Ok(Next::Phase(Phase::Restoring, None))
         }
         (false, _) => match board_for(draft, operation, &snapshot) {
-            Ok(node) => Ok(Next::Phase(
-                Phase::Restoring,
-                Some(step(snapshot, &node, spec.place)),
-            )),
+            Ok(node) => {
+                mark_unfinished(draft, spec);
+                Ok(Next::Phase(
+                    Phase::Restoring,
+                    Some(step(snapshot, &node, spec.place)),
+                ))
+            }
             Err(reason) => {
-                let deadline = draft.deadline(operation.meta.updated_at, TIMEOUT);
-                draft.wake(deadline.ok_or(reason)?);
+                let deadline = draft.deadline(operation.phase_start(), TIMEOUT);
+                draft.wake(deadline.ok_or_else(|| Failure::timeout(reason))?);
                 Ok(Next::Wait)
             }
         },
@@ -127,7 +165,7 @@ pub(in crate::operations) fn next(
 /// # Errors
 /// What the restore waits for.
 fn board_for(draft: &Draft<'_>, operation: &Operation, snapshot: &AppSnapshot) -> Result<NodeId, String> {
-    hold::check_stopped(draft, operation)?;
+    stops::check_stopped(draft, operation)?;
     match draft.volume_named(&snapshot.volume) {
         Some(volume) => opening::open_on(draft, volume),
         None => Ok(home(draft, snapshot)),
@@ -185,32 +223,51 @@ fn commit(draft: &mut Draft<'_>, spec: &RestoreApp) -> Next {
             bump_version(service);
         });
     }
-    if spec.snapshots.is_empty() {
-        record::edit(draft, &spec.service, |updates| updates.failure = None);
-    }
+    record::edit(draft, &spec.service, |updates| {
+        updates.failure.take_if(|failure| failure.digest == spec.digest);
+    });
+    unfinished_restores::clear(draft, &spec.volumes);
     Next::Finish(Vec::new())
 }
 
-/// Stops the app if the restore has ended halfway: its programs must not run on volumes of two moments.
+/// The app whose volumes would be of two moments if the restore ended halfway.
+fn app_at_risk(draft: &Draft<'_>, spec: &RestoreApp) -> Option<String> {
+    let service = draft.service(&spec.service).filter(|_| spec.volumes.len() > 1)?;
+    Some(service.app().to_owned())
+}
+
+fn mark_unfinished(draft: &mut Draft<'_>, spec: &RestoreApp) {
+    if let (Some(app), Ok(snapshots)) = (app_at_risk(draft, spec), offered(draft, spec))
+        && check_managers(draft, Format::Claims).is_ok()
+    {
+        unfinished_restores::mark(
+            draft,
+            &app,
+            RestoreApp {
+                snapshots,
+                ..spec.clone()
+            },
+        );
+    }
+}
+
+/// Keeps the app stopped once a step was issued: its programs must not run on volumes of two moments.
 pub(in crate::operations) fn undo(draft: &mut Draft<'_>, operation: &mut Operation, spec: &RestoreApp) {
-    let all = offered(draft, spec).map_or(0, |snapshots| snapshots.len());
-    let left = operation
-        .status
-        .app
-        .as_ref()
-        .map_or(all, |progress| progress.snapshots.len());
-    // A cancelled step may have replaced its volume.
-    let has_begun = left < all || operation.cancel && operation.status.step.is_some();
-    let is_mixed = has_begun && spec.volumes.len() > 1 && check_managers(draft, Format::Apps).is_ok();
-    let Some(service) = draft.service(&spec.service).filter(|_| is_mixed) else {
+    let Some(name) = app_at_risk(draft, spec).filter(|_| operation.status.phase == Phase::Restoring) else {
         return;
     };
-    let mut app = draft.app(service.app());
-    app.spec.is_stopped = true;
-    let note = format!(
-        "{0} is stopped, as only some of its volumes were restored. Repeat the restore, and then run bramble app start {0}",
-        app.name
-    );
+    // A leader of 04db3721 may have issued the steps.
+    mark_unfinished(draft, spec);
+    let mut app = draft.app(&name);
+    let mut note =
+        format!("{name} is stopped, as only some of its volumes may have been restored. Repeat the restore");
+    if app.unfinished_restore.is_none() {
+        if check_managers(draft, Format::Apps).is_err() {
+            return;
+        }
+        app.spec.is_stopped = true;
+        draft.set_app(app);
+        note = format!("{note}, and then run bramble app start {name}");
+    }
     add_note(&mut operation.status, note);
-    draft.set_app(app);
 }

@@ -7,23 +7,15 @@
 //! One volume is saved at one moment by the backup itself. Several are only of one moment while nothing writes to any of them.
 
 use super::data::{self, Copies};
+use super::readiness;
 use super::update::{Member, cancel, progress};
-use super::{hold, readiness};
 use crate::draft::Draft;
-use crate::operations::{Next, Outcome, add_note, backups, opening};
+use crate::operations::claims::{self, Resource};
+use crate::operations::{Failure, Next, Outcome, add_note, backups, opening, stops};
 use crate::orchestrator::update::settings::start_limit;
 use jiff::SignedDuration;
-use model::{
-    AppSnapshot, AppStop, Backup, Operation, OperationState, Phase, SavedVolume, Service, short_digest,
-};
+use model::{AppSnapshot, AppStop, Backup, Operation, Phase, SavedVolume, Service, short_digest};
 
-/// The phases in which an app may be out of service.
-const DISRUPTIVE: [Phase; 4] = [
-    Phase::Watching,
-    Phase::RollingBack,
-    Phase::Stopping,
-    Phase::Restoring,
-];
 /// The longest stop of an app. The repository may hang.
 const MAX_STOP: SignedDuration = SignedDuration::from_mins(15);
 /// For a board to open a replicated volume.
@@ -35,12 +27,12 @@ pub(super) fn next(
     operation: &mut Operation,
     members: &[Member],
     outcome: Option<Outcome>,
-) -> Result<Option<Next>, String> {
+) -> Result<Option<Next>, Failure> {
     let mut copies = Copies::new();
     for service in services(members) {
         copies.extend(data::to_save(draft, service)?);
     }
-    let stop = hold::stop_of(operation).cloned();
+    let stop = stops::of_update(operation).cloned();
     if let Some(stop) = &stop {
         if services(members).any(|service| draft.is_app_stopped(service))
             || stop.volumes != data::names(&copies)
@@ -53,7 +45,7 @@ pub(super) fn next(
                 .err()
                 .unwrap_or_else(|| "saving the last changes took over 15 minutes".to_owned())
         };
-        draft.wake(deadline.ok_or_else(reason)?);
+        draft.wake(deadline.ok_or_else(|| Failure::timeout(reason()))?);
     }
     match (operation.status.phase, &stop) {
         (Phase::Queued, _) => return begin(draft, operation, members, !copies.is_empty()),
@@ -66,8 +58,8 @@ pub(super) fn next(
     if let (None, Err(reason)) = (&operation.status.backup, check_open(draft, &data::names(&copies))) {
         draft.wake(
             draft
-                .deadline(operation.meta.updated_at, OPEN_TIMEOUT)
-                .ok_or(reason)?,
+                .deadline(operation.phase_start(), OPEN_TIMEOUT)
+                .ok_or_else(|| Failure::timeout(reason))?,
         );
         return Ok(Some(Next::Wait));
     }
@@ -77,7 +69,7 @@ pub(super) fn next(
     // The backup is repeated after the wait, so that a restore loses as little as possible.
     if stop.is_none()
         && (has_missed_window(draft, operation, members)
-            || is_taken(draft, operation, &DISRUPTIVE)
+            || claims::check(draft, Some(operation), &[Resource::Disruption.shared()]).is_err()
             || check_steady(draft, members).is_err())
     {
         return Ok(Some(Next::Phase(Phase::Queued, None)));
@@ -102,7 +94,8 @@ pub(super) fn next(
             }
         }
     }
-    note_snapshots(draft, operation, &copies).map(|()| None)
+    note_snapshots(draft, operation, &copies)?;
+    Ok(None)
 }
 
 /// The members that are not jobs.
@@ -124,7 +117,7 @@ fn check_steady(draft: &Draft<'_>, members: &[Member]) -> Result<(), String> {
 
 /// Checks that nothing writes to the volumes, and that a board can read each.
 fn check_quiet(draft: &Draft<'_>, operation: &Operation, stop: &AppStop) -> Result<(), String> {
-    hold::check_stopped(draft, operation)?;
+    stops::check_stopped(draft, operation)?;
     check_open(draft, &stop.volumes)
 }
 
@@ -137,7 +130,7 @@ fn check_open(draft: &Draft<'_>, volumes: &[String]) -> Result<(), String> {
 fn spread_service(draft: &Draft<'_>, members: &[Member], volumes: &[String]) -> Option<String> {
     let writing = draft
         .mounting_tasks()
-        .filter(|task| task.is_wanted() && hold::writes_any(task, volumes));
+        .filter(|task| task.is_wanted() && stops::writes_any(task, volumes));
     let writers = writing.filter_map(|task| draft.service(&task.service_id).map(AsRef::as_ref));
     let is_spread = |service: &&Service| {
         !service.spec.is_job() && service.spec.replicas().is_none_or(|replicas| replicas > 1)
@@ -146,16 +139,6 @@ fn spread_service(draft: &Draft<'_>, members: &[Member], volumes: &[String]) -> 
         .chain(writers)
         .find(is_spread)
         .map(|service| service.spec.name.clone())
-}
-
-/// True if another app's update or restore is in one of these phases, or keeps its app stopped.
-fn is_taken(draft: &Draft<'_>, operation: &Operation, phases: &[Phase]) -> bool {
-    draft.operations().any(|other| {
-        other.id != operation.id
-            && other.spec.updated_service().is_some()
-            && other.status.state == OperationState::Running
-            && (phases.contains(&other.status.phase) || hold::stop_of(other).is_some())
-    })
 }
 
 fn has_missed_window(draft: &Draft<'_>, operation: &Operation, members: &[Member]) -> bool {
@@ -170,14 +153,20 @@ fn begin(
     operation: &mut Operation,
     members: &[Member],
     has_data: bool,
-) -> Result<Option<Next>, String> {
+) -> Result<Option<Next>, Failure> {
     if has_missed_window(draft, operation, members) {
         return Ok(Some(cancel(
             operation,
             "the window has closed: the update waits for the next",
         )));
     }
-    if is_taken(draft, operation, &DISRUPTIVE) || has_data && is_taken(draft, operation, &[Phase::Saving]) {
+    // An update that is saving will be next, and this backup would be out of date afterwards.
+    let wanted = if has_data {
+        Resource::Disruption.exclusive()
+    } else {
+        Resource::Disruption.shared()
+    };
+    if claims::check(draft, Some(operation), &[wanted]).is_err() {
         return Ok(Some(Next::Wait));
     }
     if let Err(reason) = check_steady(draft, members) {
@@ -185,7 +174,11 @@ fn begin(
             .map(|service| start_limit(draft, service))
             .max()
             .unwrap_or_default();
-        draft.wake(draft.deadline(operation.meta.updated_at, limit).ok_or(reason)?);
+        draft.wake(
+            draft
+                .deadline(operation.phase_start(), limit)
+                .ok_or_else(|| Failure::timeout(reason))?,
+        );
         return Ok(Some(Next::Wait));
     }
     progress(operation).snapshots.clear();
@@ -198,7 +191,7 @@ fn save(
     operation: &mut Operation,
     copies: &Copies,
     outcome: Option<Outcome>,
-) -> Result<Option<Next>, String> {
+) -> Result<Option<Next>, Failure> {
     if let Some(Ok(output)) = &outcome {
         for SavedVolume {
             name: volume,

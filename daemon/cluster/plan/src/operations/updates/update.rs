@@ -5,12 +5,11 @@
 //!              ↑────────┘                                     └→ rolling back → failed
 //! ```
 //! Until the specs change, a failure only postpones the update. The orchestrator then replaces the tasks by each service's own rules.
-//! One app is watched at a time, so that a database that restarts is not held against the new image of its client.
 
 use super::readiness::{self, Readiness};
-use super::{hold, record, saving, siblings, watch};
-use crate::draft::{Draft, Subject};
-use crate::operations::{Next, Outcome, add_note, apps, check_managers};
+use super::{record, saving, siblings, watch};
+use crate::draft::Draft;
+use crate::operations::{Failure, Next, Outcome, add_note, check_managers};
 use crate::orchestrator::update::bump_version;
 use jiff::SignedDuration;
 use model::{
@@ -72,7 +71,6 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &UpdateApp) -> Resul
         return Err(format!("service {name} already has this image"));
     }
     readiness::check_pinned(service)?;
-    apps::check_idle(draft, service.app())?;
     readiness::check_no_offer(draft, service)?;
     check_managers(draft, Format::Upkeep)?;
     readiness::check_steady(draft, service)?;
@@ -81,11 +79,6 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &UpdateApp) -> Resul
 
 pub(super) fn title(service: &Service, spec: &UpdateApp) -> String {
     format!("update {} to {}", service.spec.name, short_digest(&spec.digest))
-}
-
-/// True until an update needs its registry no more.
-pub(super) fn is_fetching(operation: &Operation) -> bool {
-    matches!(operation.status.phase, Phase::Pending | Phase::Pulling)
 }
 
 pub(super) fn progress(operation: &mut Operation) -> &mut AppProgress {
@@ -118,7 +111,7 @@ pub(in crate::operations) fn next(
     operation: &mut Operation,
     spec: &UpdateApp,
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     let mut members = members(draft, operation, spec);
     let first = members
         .first()
@@ -129,7 +122,6 @@ pub(in crate::operations) fn next(
     if operation.status.phase == Phase::Pending {
         readiness::check_pinned(&first)?;
     }
-    mark_held(draft, operation);
     let is_off = draft.label_options(&first.id).update.mode != AppUpdateMode::Auto;
     let next = match operation.status.phase {
         Phase::RollingBack => watch::await_rollback(draft, operation, &members),
@@ -149,15 +141,6 @@ pub(in crate::operations) fn next(
     };
     progress(operation).set_services(members.into_iter().map(|member| member.update).collect());
     next
-}
-
-/// The orchestrator has to look at held tasks, also at those without mounts.
-fn mark_held(draft: &mut Draft<'_>, operation: &Operation) {
-    if hold::stop_of(operation).is_some() {
-        operation
-            .updated_services()
-            .for_each(|id| draft.mark(Subject::Slots(id.clone())));
-    }
 }
 
 /// Adds the app's other services that have a newer image. Services with one image keep one image, as a program and its worker must.
@@ -197,10 +180,10 @@ fn pull(
     operation: &Operation,
     members: &mut [Member],
     outcome: Option<Outcome>,
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     if operation.status.step.is_some() && outcome.transpose()?.is_none() {
-        let deadline = draft.deadline(operation.meta.updated_at, PULL_TIMEOUT);
-        draft.wake(deadline.ok_or("pulling the image timed out after 2 hours")?);
+        let deadline = draft.deadline(operation.phase_start(), PULL_TIMEOUT);
+        draft.wake(deadline.ok_or_else(|| Failure::timeout("pulling the image timed out after 2 hours"))?);
         return Ok(Next::Wait);
     }
     for member in members
@@ -247,7 +230,6 @@ fn switch(draft: &mut Draft<'_>, operation: &mut Operation, members: &mut [Membe
 /// Ends an update that has failed, or was cancelled by a user or by its own rule.
 pub(in crate::operations) fn undo(draft: &mut Draft<'_>, operation: &Operation, spec: &UpdateApp) {
     let members = members(draft, operation, spec);
-    mark_held(draft, operation);
     match (operation.status.phase, &operation.status.error) {
         (Phase::Watching, _) if operation.cancel && !members.iter().any(Member::is_replaced) => {
             watch::roll_back(draft, operation, &members, (0, "a user cancelled the update"));

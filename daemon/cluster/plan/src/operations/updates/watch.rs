@@ -4,14 +4,15 @@ use super::update::{Member, cancel, set_image};
 use super::{readiness, record, siblings};
 use crate::draft::Draft;
 use crate::draft::time::{in_words, nanos};
-use crate::operations::Next;
+use crate::operations::{Failure, Next};
 use crate::orchestrator::restart::policy::is_failure;
 use crate::orchestrator::restart::start::STOP_TIMEOUT;
 use crate::orchestrator::update::settings::start_limit;
 use jiff::SignedDuration;
 use model::errdefs::Reason;
 use model::{
-    AppFailure, NodeState, Operation, Phase, Service, TaskState, Timestamp, UpdateState, UpdateStatus,
+    AppFailure, FailureKind, NodeState, Operation, Phase, Service, TaskState, Timestamp, UpdateState,
+    UpdateStatus,
 };
 
 /// The reason why a user's own change cancels an update.
@@ -122,7 +123,7 @@ fn is_healthy(draft: &mut Draft<'_>, operation: &Operation, service: &Service) -
         return Err(paused.message.clone());
     }
     let is_rolling = status.is_some_and(|status| status.state == UpdateState::Updating);
-    let began = operation.meta.updated_at;
+    let began = operation.phase_start();
     let waits_since = match new.iter().any(|task| task.is_wanted()) {
         true => out_of_service_since(draft, service).map(|since| since.max(began)),
         false => Some(began),
@@ -182,7 +183,7 @@ pub(super) fn await_rollback(
     draft: &mut Draft<'_>,
     operation: &Operation,
     members: &[Member],
-) -> Result<Next, String> {
+) -> Result<Next, Failure> {
     let services = || members.iter().map(|member| &member.service);
     let rolling = services().filter(|service| {
         service
@@ -191,15 +192,16 @@ pub(super) fn await_rollback(
             .is_some_and(|status| status.state == UpdateState::RollbackStarted)
     });
     let deadlines =
-        rolling.filter_map(|service| draft.deadline(operation.meta.updated_at, patience(draft, service)));
+        rolling.filter_map(|service| draft.deadline(operation.phase_start(), patience(draft, service)));
     if let Some(deadline) = deadlines.min() {
         draft.wake(deadline);
         return Ok(Next::Wait);
     }
     let failures = services().filter_map(|service| Some((service, record::failure(service)?)));
-    Err(match failures.max_by_key(|(_, failure)| failure.at) {
+    let message = match failures.max_by_key(|(_, failure)| failure.at) {
         Some((_, failure)) if members.len() == 1 => format!("rolled back: {}", failure.error),
         Some((service, failure)) => format!("rolled back for {}: {}", service.spec.name, failure.error),
         None => "rolled back".to_owned(),
-    })
+    };
+    Err(Failure::new(FailureKind::Unhealthy, message))
 }

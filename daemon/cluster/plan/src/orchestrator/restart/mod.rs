@@ -10,7 +10,7 @@ pub(crate) mod start;
 use crate::draft::time::{after, held_until};
 use crate::draft::{Draft, HostState, Subject};
 use crate::new_task::{StartConditions, create};
-use crate::operations::{self, automatic};
+use crate::operations::{automatic, stops};
 use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, SlotKey};
 use crate::{
@@ -60,6 +60,15 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
                     has_successor = true;
                     continue;
                 };
+                let follows = |task: &Task| displaced.followers.contains(&task.id);
+                let is_planned = cause == Cause::VolumeHeld || cause == Cause::VolumeMoves && follows(task);
+                if is_planned
+                    && task.status.state == TaskState::Running
+                    && stops::awaits_dependants(draft, &service, &follows)
+                {
+                    has_successor = true;
+                    continue;
+                }
                 draft.want(&task.id, TaskState::Shutdown);
                 note_run(draft, task);
                 // One that was to take another's place on a better board, and can't, is not missed.
@@ -170,7 +179,7 @@ fn cause(draft: &Draft<'_>, task: &Task, displaced: &Displaced) -> Option<Cause>
         HostState::Removed => Some(Cause::NodeGone),
         HostState::Down if crate::lost_nodes::awaits_board(draft, task) => None,
         HostState::Down => Some(Cause::NodeDown),
-        HostState::Present if task.desired_state > TaskState::Ready && operations::holds(draft, task) => {
+        HostState::Present if task.desired_state > TaskState::Ready && stops::holds(draft, task) => {
             Some(Cause::VolumeHeld)
         }
         HostState::Present if local_volumes::is_misplaced(draft, task) => Some(Cause::VolumeMoves),

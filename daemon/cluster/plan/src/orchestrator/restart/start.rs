@@ -1,11 +1,12 @@
 //! Replacements start once their time has come and their predecessor has stopped.
 
+use crate::Reason;
 use crate::draft::time::{held_until, nanos};
 use crate::draft::{Draft, Subject};
 use crate::new_task::goal;
+use crate::operations::stops;
 use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, SlotKey};
-use crate::{Reason, operations};
 use jiff::SignedDuration;
 use model::{ServiceId, Task, TaskState, Timestamp};
 use std::collections::BTreeMap;
@@ -22,7 +23,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     let stopping = stopping(draft);
     for task in held {
         // One that is to take another's place on a better board starts when `rebalance` has stopped that one.
-        if rebalance::is_under_way(draft, &task) || operations::holds(draft, &task) {
+        if rebalance::is_under_way(draft, &task) || stops::holds(draft, &task) {
             continue;
         }
         let timeout = stopping.get(&(task.service_id.clone(), SlotKey::of(&task)));
@@ -68,7 +69,8 @@ fn stopping(draft: &Draft<'_>) -> BTreeMap<(ServiceId, Option<SlotKey>), SignedD
     stopping
 }
 
-fn stop_timeout(task: &Task) -> SignedDuration {
+/// The longest wait for a task to stop.
+pub(crate) fn stop_timeout(task: &Task) -> SignedDuration {
     let container = task.spec.container_spec.as_ref();
     let grace = container.and_then(|container| container.stop_grace_period);
     STOP_TIMEOUT + nanos(grace, SignedDuration::ZERO)

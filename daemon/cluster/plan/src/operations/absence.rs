@@ -1,0 +1,162 @@
+//! The wait for a board that is away: it may be restarting. The operation keeps its step and its claims meanwhile.
+
+use super::{Failure, apps, backups, present, updates};
+use crate::draft::Draft;
+use jiff::SignedDuration;
+use model::settings::backup::REPOSITORY;
+use model::{
+    Action, BackupPlace, BackupStep, FailureKind, NodeId, NodeState, Operation, OperationSpec, Phase, Waiting,
+};
+
+/// The wait from the moment at which a board went down.
+const PATIENCE: SignedDuration = SignedDuration::from_mins(10);
+/// The same if the wait has a price: other boards are not saved, or an app stays down that the undo would start.
+const SHORT_PATIENCE: SignedDuration = SignedDuration::from_mins(2);
+
+fn patience(operation: &Operation) -> SignedDuration {
+    match (&operation.spec, operation.status.phase) {
+        (
+            OperationSpec::Backup(_)
+            | OperationSpec::CheckBackups
+            | OperationSpec::UpdateApp(_)
+            | OperationSpec::Rehearse(_),
+            _,
+        )
+        | (OperationSpec::Move(_), Phase::Stopping | Phase::Syncing) => SHORT_PATIENCE,
+        _ if operation.is_automatic => SHORT_PATIENCE,
+        _ => PATIENCE,
+    }
+}
+
+/// The boards that a spec names.
+fn boards_of_spec(spec: &OperationSpec) -> Vec<NodeId> {
+    match spec {
+        OperationSpec::Move(spec) => vec![spec.from.clone(), spec.to.clone()],
+        OperationSpec::MoveReplicated(spec) => vec![spec.to.clone()],
+        OperationSpec::MoveApp(spec) => vec![spec.to.clone()],
+        OperationSpec::RecoverApp(spec) => vec![spec.to.clone()],
+        OperationSpec::Replicate(spec) => vec![spec.node.clone()],
+        OperationSpec::Restore(spec) => vec![spec.node.clone()],
+        OperationSpec::RestoreLost(spec) if !spec.node.is_empty() => vec![spec.node.clone()],
+        _ => Vec::new(),
+    }
+}
+
+/// The boards that an operation's rule needs for its next decision.
+fn boards_of_rule(draft: &Draft<'_>, operation: &Operation) -> Vec<NodeId> {
+    let status = &operation.status;
+    // Parts wait by themselves.
+    if apps::has_open_part(draft, operation) {
+        return Vec::new();
+    }
+    let mut boards = boards_of_spec(&operation.spec);
+    let next_part = status.parts.as_ref().and_then(|parts| parts.remaining.first());
+    boards.extend(next_part.into_iter().flat_map(boards_of_spec));
+    match (&operation.spec, status.phase, &status.step) {
+        (OperationSpec::Backup(spec), Phase::Saving, None) => {
+            boards.extend(backups::steps::needed_boards(draft, spec))
+        }
+        (OperationSpec::RestoreApp(spec), _, None) => {
+            boards.extend(updates::restore::homes(draft, operation, spec))
+        }
+        (OperationSpec::Rehearse(_), Phase::Watching, _) => {
+            boards.extend(
+                status
+                    .rehearsal
+                    .as_ref()
+                    .and_then(|progress| progress.asked.last().cloned()),
+            );
+        }
+        (OperationSpec::RestoreCluster(_), Phase::Restoring, _) => {
+            let mut volumes = status.recovery.iter().flat_map(|recovery| &recovery.volumes);
+            let ended = usize::from(operation.current_part().is_some());
+            boards.extend(volumes.nth(ended).and_then(|volume| volume.to.clone()));
+        }
+        _ => {}
+    }
+    boards
+}
+
+/// The board whose disk has a place's repository. A new board may have the name of a lost board.
+pub(super) fn repository_board(draft: &Draft<'_>, place: BackupPlace) -> Option<NodeId> {
+    let repository = draft.backup_setting(place, REPOSITORY)?;
+    let (board, _) = repository.split_once(":/")?;
+    let named = draft.nodes().filter(|node| node.description.hostname == board);
+    named
+        .max_by_key(|node| node.status.state == NodeState::Ready)
+        .map(|node| node.id.clone())
+}
+
+/// The boards without which the current step can't succeed.
+fn boards_of_step(draft: &Draft<'_>, operation: &Operation) -> Vec<NodeId> {
+    let Some(step) = &operation.status.step else {
+        return Vec::new();
+    };
+    let place = match &step.action {
+        // A system update restarts boards itself, and waits as long as its user has said.
+        Action::System(_) => return Vec::new(),
+        Action::Backup(BackupStep::Check { place, .. }) => Some(*place),
+        Action::Backup(_) => Some(operation.spec.backup_place()),
+        _ => None,
+    };
+    let mut boards = step.boards();
+    boards.extend(place.and_then(|place| repository_board(draft, place)));
+    boards
+}
+
+/// What the operation waits for, if a board that it needs is away. `has_succeeded`: of the current step, once that has ended.
+pub(super) fn wait(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    has_succeeded: Option<bool>,
+) -> Option<Waiting> {
+    let mut boards = boards_of_rule(draft, operation);
+    if has_succeeded != Some(true) {
+        boards.extend(boards_of_step(draft, operation));
+    }
+    // A step fails before its board counts as down, and a new leader does not know at once which boards are.
+    let is_wary = has_succeeded == Some(false) || operation.status.waiting.is_some();
+    let is_silent = |id: &&NodeId| {
+        draft.node(id).is_some_and(|node| match node.status.state {
+            NodeState::Ready => draft
+                .reports
+                .nodes
+                .get(*id)
+                .is_some_and(|report| report.unreachable),
+            state => state != NodeState::Down,
+        })
+    };
+    let silent = boards.iter().find(is_silent).filter(|_| is_wary);
+    let away = awaited(draft, operation, &boards).or(silent)?;
+    Some(Waiting {
+        operation: None,
+        message: format!("waiting for {}, which does not answer", draft.node_name(away)),
+    })
+}
+
+/// The first of these boards that is down, and that the operation still waits for.
+pub(super) fn awaited<'b>(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    boards: &'b [NodeId],
+) -> Option<&'b NodeId> {
+    let (board, end) = boards.iter().find_map(|id| {
+        draft
+            .node(id)
+            .filter(|node| node.status.state == NodeState::Down)?;
+        let since = draft.reports.nodes.get(id)?.since;
+        Some((id, draft.deadline(since, patience(operation))?))
+    })?;
+    draft.wake(end);
+    Some(board)
+}
+
+/// Checks that a board was neither removed nor waited for in vain.
+pub(super) fn check_not_lost(draft: &Draft<'_>, node: &NodeId) -> Result<(), Failure> {
+    present(draft, node).map(drop).map_err(lost)
+}
+
+/// The failure for an error of [`present`].
+pub(super) fn lost(message: String) -> Failure {
+    Failure::new(FailureKind::BoardLost, message)
+}

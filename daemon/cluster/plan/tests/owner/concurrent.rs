@@ -1,0 +1,248 @@
+//! An owner who does several things at once, while jobs are slow and fail, boards restart and leaders change. In each second:
+//!
+//! - no program runs without its records, or on volumes of two moments;
+//! - no backup of such a mixture counts as complete;
+//! - no app is down only because it queues ([`super::jobs`]);
+//! - no operation is done with an error, and no restart of a board has ended an operation;
+//! - an app that is not protected keeps its constraints.
+//!
+//! Once the faults are over, every operation ends, and the remedy of a condition brings the app back.
+
+use super::home::{Home, VOLUMES, move_to, protection, rehearsal};
+use model::*;
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom as _, IteratorRandom as _};
+use rand::{RngExt as _, SeedableRng as _};
+
+const ACTIONS_PER_SEED: usize = 20;
+
+/// An action's name, its weight, and the action.
+type Choice = (&'static str, u32, fn(&mut Owner));
+
+const ACTIONS: [Choice; 12] = [
+    ("back up all", 3, |owner| owner.back_up(Vec::new())),
+    ("back up the app", 3, |owner| {
+        owner.back_up(vec!["shop".to_owned()])
+    }),
+    ("restore", 5, |owner| {
+        owner
+            .home
+            .last_restore()
+            .iter()
+            .for_each(|spec| owner.request(spec))
+    }),
+    ("rehearse", 1, |owner| owner.request(&rehearsal())),
+    ("update", 2, Owner::update),
+    ("move the app", 2, Owner::move_app),
+    ("move a volume", 1, Owner::move_volume),
+    ("protect", 1, |owner| owner.request(&protection())),
+    ("cancel", 3, Owner::cancel),
+    ("stop and start", 1, Owner::stop_and_start),
+    ("restart a board", 2, Owner::restart_board),
+    ("change the leader", 2, |owner| owner.home.simulated.new_leader()),
+];
+
+struct Owner {
+    home: Home,
+    rng: StdRng,
+    is_pinned: bool,
+    /// The board that is restarting, and the seconds until it is back.
+    restarting: Option<(usize, u32)>,
+}
+
+#[test]
+#[ignore = "long simulation"]
+fn an_owner_does_several_things_at_once() {
+    for seed in super::seeds(16) {
+        let is_pinned = seed % 2 == 0;
+        let mut owner = Owner {
+            home: Home::new(seed, is_pinned.then_some(2)),
+            rng: StdRng::seed_from_u64(seed),
+            is_pinned,
+            restarting: None,
+        };
+        owner.home.back_up();
+        (owner.home.jobs.seconds, owner.home.jobs.failure_rate) = ((1, 12), 0.15);
+        for _ in 0..ACTIONS_PER_SEED {
+            let (name, _, action) = ACTIONS
+                .choose_weighted(&mut owner.rng, |choice| choice.1)
+                .unwrap();
+            println!("seed {seed}: {name}");
+            action(&mut owner);
+            for _ in 0..owner.rng.random_range(0..14) {
+                owner.tick();
+            }
+        }
+        owner.recover();
+        if seed % 4 == 0 {
+            owner.lose_all();
+        }
+    }
+}
+
+impl Owner {
+    /// A refusal is a valid answer.
+    fn request(&mut self, spec: &OperationSpec) {
+        if let Err(refusal) = self.home.start(spec) {
+            println!("  refused: {refusal}");
+        }
+    }
+
+    fn back_up(&mut self, volumes: Vec<String>) {
+        self.request(&OperationSpec::Backup(Backup {
+            volumes,
+            ..Backup::default()
+        }));
+    }
+
+    fn update(&mut self) {
+        let update = self.home.publish(&["web"]);
+        self.request(&update);
+    }
+
+    fn move_app(&mut self) {
+        let to = self.rng.random_range(1..=3);
+        self.request(&move_to(to));
+    }
+
+    fn move_volume(&mut self) {
+        let name = *VOLUMES.choose(&mut self.rng).unwrap();
+        let to = crate::simulated::node_id(self.rng.random_range(1..=3));
+        let volume = self.home.simulated.view.local_volume(name);
+        if let Some(from) = volume.and_then(|volume| volume.chosen.clone()) {
+            let volumes = vec![name.to_owned()];
+            self.request(&OperationSpec::Move(Move {
+                volumes,
+                from,
+                to,
+                ..Move::default()
+            }));
+        }
+    }
+
+    fn cancel(&mut self) {
+        let view = self.home.simulated.view.clone();
+        let running = view
+            .operations()
+            .filter(|one| one.status.state == OperationState::Running);
+        if let Some(operation) = running.choose(&mut self.rng) {
+            self.home.cancel(&operation.id).unwrap();
+        }
+    }
+
+    fn stop_and_start(&mut self) {
+        if !self.home.status().app.spec.is_stopped {
+            self.home.wish(AppWish::Stop).unwrap();
+            self.tick();
+            // An app with an unfinished restore refuses.
+            self.home.wish(AppWish::Start).ok();
+        }
+    }
+
+    fn restart_board(&mut self) {
+        if self.restarting.is_none() {
+            let board = self.rng.random_range(1..=3);
+            self.home.simulated.board_is(board, NodeState::Down);
+            self.restarting = Some((board, self.rng.random_range(5..40)));
+        }
+    }
+
+    fn tick(&mut self) {
+        match self.restarting.take() {
+            Some((board, 0)) => self.home.simulated.board_is(board, NodeState::Ready),
+            later => self.restarting = later.map(|(board, seconds)| (board, seconds - 1)),
+        }
+        self.home.pass(1);
+        let (home, view) = (&self.home, &self.home.simulated.view);
+        assert!(
+            !(home.is_mixed() && home.uses_data()),
+            "the app runs on volumes of two moments"
+        );
+        assert!(
+            home.saved_mixtures.is_empty(),
+            "a backup of two moments counts as complete"
+        );
+        self.check_endings();
+        let is_protected = view.operations().any(|one| {
+            let is_undone = matches!(
+                one.status.state,
+                OperationState::Failed | OperationState::Cancelled
+            );
+            one.spec == protection() && !is_undone
+        });
+        let mail = &view.service_named("shop_mail").unwrap().spec.task_template;
+        let mut constraints = mail
+            .placement
+            .iter()
+            .flat_map(|placement| placement.constraints.iter().flatten());
+        assert!(
+            !self.is_pinned || is_protected || constraints.next().is_some(),
+            "a service has lost its constraint"
+        );
+    }
+
+    fn check_endings(&self) {
+        for operation in self.home.simulated.view.operations() {
+            let Some(error) = &operation.status.error else {
+                continue;
+            };
+            assert!(
+                operation.status.state != OperationState::Done,
+                "a failure has ended as done: {error}"
+            );
+            assert!(
+                !error.contains("does not answer"),
+                "a restart has ended {}: {error}",
+                operation.title
+            );
+        }
+    }
+
+    /// Ends the faults, and follows the advice.
+    fn recover(&mut self) {
+        (self.home.jobs.seconds, self.home.jobs.failure_rate) = ((0, 0), 0.0);
+        for second in 0.. {
+            let open = self
+                .home
+                .simulated
+                .view
+                .operations()
+                .find(|one| !one.status.state.has_ended());
+            if open.is_none() && self.restarting.is_none() {
+                break;
+            }
+            assert!(second < 1500, "an operation does not end: {open:?}");
+            self.tick();
+        }
+        let home = &mut self.home;
+        if let Some(restore) = home.status().app.unfinished_restore {
+            assert!(
+                home.is_told("bramble restore --app shop"),
+                "{:?}",
+                home.conditions()
+            );
+            home.until("the clean-up", |home| {
+                !home.simulated.view.operations().any(|one| one.is_active())
+            });
+            home.carry_out(&OperationSpec::RestoreApp(restore)).unwrap();
+        }
+        home.wish(AppWish::Start).unwrap();
+        home.until_running();
+        self.tick();
+    }
+
+    /// The restore of a cluster is done exactly if all data is back.
+    fn lose_all(&mut self) {
+        let home = &mut self.home;
+        home.back_up_all();
+        (home.jobs.seconds, home.jobs.failure_rate) = ((1, 12), 0.3);
+        home.restored.clear();
+        let id = home.burn_down(["board-1", "board-2"]);
+        let ending = home.follow(&id);
+        assert!(
+            ending.is_err() || home.restored.len() == VOLUMES.len(),
+            "a failure has ended as done"
+        );
+        self.check_endings();
+    }
+}
