@@ -34,6 +34,7 @@ pub fn power_off(lab: &Name, numbers: &[usize]) -> Result<()> {
     kill_all(&groups)?;
     for (number, group) in numbers.iter().zip(&groups) {
         kill_processes(&lab.board(*number));
+        silence::forget_connections(lab, *number);
         group.clear()?;
         let dir = lab.board_dir(*number);
         disk::wait_until_free(&dir.join(disk::FILE))?;

@@ -21,6 +21,13 @@ pub(crate) fn begin(lab: &Name, number: usize) -> Result<()> {
     )
 }
 
+/// Drops the TCP connections of a board whose processes are dead. Its kernel would go on retransmitting their data, such as heartbeats,
+/// once the board has power again.
+pub(crate) fn forget_connections(lab: &Name, number: usize) {
+    // A kernel without `CONFIG_INET_DIAG_DESTROY` keeps them.
+    call("ss", &["--net", &lab.board(number), "--kill", "--tcp"]).ok();
+}
+
 /// Lets the board's packets pass.
 pub(crate) fn end(lab: &Name, number: usize) -> Result<()> {
     // A table must exist to be deleted, and may be declared twice.

@@ -6,7 +6,8 @@
 //!   and the next datagram goes to another task. That is done as soon as a task takes no new connections, and for datagrams that came
 //!   before their port was published, or while it led elsewhere.
 //! - TCP without an answer yet: the caller sends its SYN again within a second. The kernel is made to forget the first one, so that the
-//!   next one goes to another task.
+//!   next one goes to another task. That is also done for a task that takes no new connections and stays silent, as on a lost board:
+//!   the kernel would keep the entry for two minutes, and send even a new connection from the same port there.
 //! - TCP with an answer: a caller that waits sends nothing that could be refused. An empty segment from far outside its window makes it
 //!   send an acknowledgement (RFC 9293, 3.10.7.4), and that is refused.
 //! - SCTP ignores refusals once an association is established. Its caller gets an ABORT.
@@ -19,6 +20,7 @@ use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4},
     os::fd::{AsRawFd, OwnedFd},
     path::Path,
+    time::Duration,
 };
 
 use futures::StreamExt;
@@ -50,6 +52,9 @@ use crate::Error;
 use entry::ConntrackEntry;
 
 pub use limits::{keep_half_closed, raise_limits};
+
+/// A draining task that is there answers a SYN within this time. Forgetting a connection whose answer is on its way would reset it.
+const ANSWER_TIME: Duration = Duration::from_millis(200);
 
 /// Connections that are to end, by their servers' addresses.
 #[derive(Debug)]
@@ -107,6 +112,15 @@ impl StaleConnections {
         let translated = entry.protocol == Protocol::Udp && entry.called.ip() != server;
         let rests = translated && entry.answered && self.draining.contains(&server);
         rests || self.gone.contains(&server) || self.misdirected.concerns(entry)
+    }
+
+    /// True of a TCP connection that was balanced to a draining task, and has no answer yet.
+    fn awaits_draining(&self, entry: &ConntrackEntry) -> bool {
+        let server = entry.server.ip();
+        entry.protocol == Protocol::Tcp
+            && !entry.answered
+            && entry.called.ip() != server
+            && self.draining.contains(&server)
     }
 }
 
@@ -170,7 +184,10 @@ impl ConntrackTable {
 
     async fn cut_connections(&self, stale: &StaleConnections) -> Result<(), Error> {
         let mut errors = Vec::new();
-        for entry in &self.concerned(stale).await? {
+        let listed = self
+            .list(|entry| stale.concerns(entry) || stale.awaits_draining(entry))
+            .await?;
+        for entry in listed.iter().filter(|entry| stale.concerns(entry)) {
             if entry.protocol == Protocol::Tcp && entry.answered {
                 self.prompt(entry, segment(entry.called, entry.caller));
                 continue;
@@ -180,17 +197,23 @@ impl ConntrackTable {
             }
             errors.extend(self.forget(entry).await.err());
         }
+        if listed.iter().any(|entry| stale.awaits_draining(entry)) {
+            tokio::time::sleep(ANSWER_TIME).await;
+            for entry in &self.list(|entry| stale.awaits_draining(entry)).await? {
+                errors.extend(self.forget(entry).await.err());
+            }
+        }
         Error::all(errors)
     }
 
-    /// The connections to cut. The others, of which there may be hundreds of thousands, are not kept in memory.
-    async fn concerned(&self, stale: &StaleConnections) -> Result<Vec<ConntrackEntry>, Error> {
+    /// The connections that are wanted. The others, of which there may be hundreds of thousands, are not kept in memory.
+    async fn list(&self, is_wanted: impl Fn(&ConntrackEntry) -> bool) -> Result<Vec<ConntrackEntry>, Error> {
         let mut concerned = Vec::new();
         let mut answers = self.ask(ConntrackMessage::Get(Vec::new()), NLM_F_DUMP)?;
         while let Some(answer) = answers.next().await {
             match answer.payload {
                 NetlinkPayload::InnerMessage(message) => {
-                    concerned.extend(ConntrackEntry::of(message).filter(|entry| stale.concerns(entry)));
+                    concerned.extend(ConntrackEntry::of(message).filter(&is_wanted));
                 }
                 NetlinkPayload::Error(error) => {
                     return Err(Error::kernel("listing", "connections")(error));

@@ -59,6 +59,16 @@ fn draining_tasks_may_finish_and_connections_to_removed_ones_are_cut() {
 /// A board that loses its power answers nothing: who calls then must not fail with it.
 #[test]
 fn an_unanswered_call_goes_to_another_task() {
+    call_a_silent_task(|boards| drop(boards.tasks.remove(1)));
+}
+
+/// The task of a silent board stays in the network until the board counts as down.
+#[test]
+fn an_unanswered_call_leaves_a_task_that_takes_no_more_connections() {
+    call_a_silent_task(|boards| boards.tasks[1].accepts_connections = false);
+}
+
+fn call_a_silent_task(give_up: fn(&mut Boards)) {
     place::run(async |place| {
         let mut boards = Boards::new(&place.dir).await;
         let tasks = boards.populate().await;
@@ -82,7 +92,7 @@ fn an_unanswered_call_goes_to_another_task() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         boards.tasks[2].accepts_connections = true;
-        boards.tasks.remove(1);
+        give_up(&mut boards);
         boards.apply().await;
         let mut line = calling.await.unwrap().expect("somebody else answers");
         line.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
