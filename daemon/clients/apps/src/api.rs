@@ -2,7 +2,6 @@
 
 use client::ApiClient;
 use http::Method;
-use model::api::Call;
 use model::errdefs::Error;
 use serde_json::{Value as Json, json};
 
@@ -10,18 +9,6 @@ use serde_json::{Value as Json, json};
 pub(crate) fn empty_cluster() -> ApiClient {
     let router = axum::Router::new().fallback(async || "[]");
     ApiClient::in_process(router, model::AccessRole::View, "a preview")
-}
-
-/// Creates an object in a collection such as `configs`, and returns its ID.
-pub(crate) async fn create(api: &ApiClient, collection: &str, spec: Json) -> Result<String, Error> {
-    let created: Json = api
-        .call(Call::new("POST", format!("/{collection}/create")).with(&spec))
-        .await?;
-    Ok(created["ID"]
-        .as_str()
-        .or(created["Id"].as_str())
-        .unwrap_or_default()
-        .to_owned())
 }
 
 /// Removes an object, if it still exists.

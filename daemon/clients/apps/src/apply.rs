@@ -4,7 +4,7 @@ use crate::api;
 use crate::check::Check;
 use crate::plan::{Action, Kind};
 use crate::versions::{self, MAX_VERSIONS};
-use crate::{APP_LABEL, cluster, deployment, secrets, stepwise};
+use crate::{APP_LABEL, cluster, deployment, secrets};
 use client::ApiClient;
 use model::errdefs::Error;
 use serde_json::Value as Json;
@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 /// # Errors
 /// [`Error::Invalid`] unless the check is ready; [`Error::Conflict`] if the app has changed since the check; else the API's error.
 pub async fn apply(api: &ApiClient, check: &Check) -> Result<u32, Error> {
-    let (app, cluster) = (&check.name, &check.cluster);
+    let cluster = &check.cluster;
     if !check.is_ready() {
         let first = check.problems.first().map(ToString::to_string);
         return Err(Error::Invalid(first.unwrap_or_default()));
@@ -25,11 +25,7 @@ pub async fn apply(api: &ApiClient, check: &Check) -> Result<u32, Error> {
         return Ok(newest.number);
     }
     let deployment = deployment::of(check)?;
-    if check.is_reviewed {
-        api.call(model::api::deploy(&deployment)).await?;
-    } else {
-        Box::pin(stepwise::deploy(api, app, cluster, deployment)).await?;
-    }
+    api.call(model::api::deploy(&deployment)).await?;
     Box::pin(tidy(api, check)).await;
     Ok(cluster.next_version())
 }

@@ -46,8 +46,6 @@ pub struct Check {
     pub can_keep_volumes: bool,
     /// The volumes and folders with the app's data that it would no longer mount.
     abandoned: Vec<String>,
-    /// True if the leader has checked the deployment, and so can commit it as a whole.
-    pub(crate) is_reviewed: bool,
     pub(crate) wanted: Wanted,
     pub(crate) kept: Kept,
     pub(crate) cluster: Cluster,

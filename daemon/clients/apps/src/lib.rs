@@ -39,7 +39,6 @@ mod review;
 mod secrets;
 mod source;
 mod status;
-mod stepwise;
 mod text;
 mod translate;
 mod variables;

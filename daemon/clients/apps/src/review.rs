@@ -7,20 +7,16 @@ use client::ApiClient;
 use model::DeploymentRemark;
 use model::errdefs::Error;
 
-/// The problems that the leader finds; none if its release has no deployments. `is_stored`: the source comes from the cluster, where a
+/// The problems that the leader finds. `is_stored`: the source comes from the cluster, where a
 /// user with a lower role may have put it.
-pub(crate) async fn problems(
-    api: &ApiClient,
-    check: &Check,
-    is_stored: bool,
-) -> Result<Option<Vec<Problem>>, Error> {
+pub(crate) async fn problems(api: &ApiClient, check: &Check, is_stored: bool) -> Result<Vec<Problem>, Error> {
     let review = match api
         .call(model::api::check_deployment(&deployment::of(check)?))
         .await
     {
         Ok(review) => review,
-        // Unknown routes are for administrators, so other roles get 403.
-        Err(error) if matches!(error.status(), 403 | 404) => return Ok(None),
+        // A role that may not deploy still gets the plan.
+        Err(error) if error.status() == 403 => return Ok(Vec::new()),
         Err(error) => return Err(error),
     };
     let problem = |severity, DeploymentRemark { service, text }: DeploymentRemark, end: &str| {
@@ -48,5 +44,5 @@ pub(crate) async fn problems(
             " gives the service access to its board.",
         )
     });
-    Ok(Some(access.chain(refusal.clone()).collect()))
+    Ok(access.chain(refusal.clone()).collect())
 }

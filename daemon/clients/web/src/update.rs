@@ -1,5 +1,6 @@
-//! System updates of all boards. The board that serves the page takes the bundle, and hands the update to the managers. While a board runs
-//! 97078229, this board performs the update itself, and resumes from the file `rollout.json` after its own reboot.
+//! System updates of all boards. The board that serves the page takes the bundle, and hands the update to the managers. If a board is too old
+//! for that, this board performs the update itself, and resumes from the file `rollout.json` after its own reboot. A single board that comes
+//! from 97078229 has that file too, and stays drained until the update resumes.
 
 use atomicfile::{read_json, write_json};
 use axum::body::Body;

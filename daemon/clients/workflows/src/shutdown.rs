@@ -30,6 +30,7 @@ impl Shutdown {
                     notes.push(format!("{name} does not run Bramble's image, and stays on"))
                 }
                 NodeState::Down => notes.push(format!("{name} does not answer: make sure that it is off")),
+                // A member that is too old for the cluster stays ready, and would be the only board that stays on.
                 _ if node.protocol() < Protocol::V3 => {
                     bail!(
                         "{name} runs an older release, so no board was shut down: run poweroff on each board"

@@ -1,17 +1,12 @@
 //! Changes of the cluster's logins to registries. A login is looked up for each pull, so a new one counts for all services at once.
 //!
-//! Release 97078229 reads only a service's own login, and copies the cluster's into it. The copies follow each change of the login.
+//! Services that release 97078229 has stored have a copy of the cluster's login. A change of the login removes those copies.
 
 use crate::secrets_configs;
 use model::errdefs::Error;
 use model::settings::login;
 use model::{Hidden, Secret, SecretSpec, Service, Timestamp};
-use state::{Format, Transaction, View};
-
-/// The copy of a login that a service needs, which is none unless a manager of 97078229 may come to lead.
-pub(crate) fn copy(view: &View, login: Option<Hidden<String>>) -> Option<Hidden<String>> {
-    login.filter(|_| view.manager_before(Format::Apps).is_some())
-}
+use state::{Transaction, View};
 
 /// Creates or replaces a login. `id`: for its secret, if the login is new.
 pub(crate) fn set(view: &View, id: &str, spec: SecretSpec, now: Timestamp) -> Result<Transaction, Error> {
@@ -19,12 +14,7 @@ pub(crate) fn set(view: &View, id: &str, spec: SecretSpec, now: Timestamp) -> Re
         return secrets_configs::create::<Secret>(view, id, spec, now);
     };
     let mut transaction = Transaction::new();
-    replace_copies(
-        view,
-        &old.spec,
-        &copy(view, login::header(&spec)),
-        &mut transaction,
-    );
+    remove_copies(view, &old.spec, &mut transaction);
     let mut new = Secret { spec, ..old.clone() };
     new.meta.updated_at = now;
     transaction.update(new);
@@ -38,25 +28,20 @@ pub(crate) fn remove_secret(view: &View, id: &str) -> Result<Transaction, Error>
         .secret(&id.into())
         .filter(|old| old.spec.name.starts_with(login::PREFIX))
     {
-        replace_copies(view, &old.spec, &None, &mut transaction);
+        remove_copies(view, &old.spec, &mut transaction);
     }
     Ok(transaction)
 }
 
-fn replace_copies(
-    view: &View,
-    old: &SecretSpec,
-    new: &Option<Hidden<String>>,
-    transaction: &mut Transaction,
-) {
+fn remove_copies(view: &View, old: &SecretSpec, transaction: &mut Transaction) {
     let old = login::header(old);
     let is_copy = |own: &Option<Hidden<String>>| own.is_some() && *own == old;
-    let follow = |own: &Option<Hidden<String>>| if is_copy(own) { new } else { own }.clone();
+    let unless_copy = |own: &Option<Hidden<String>>| own.clone().filter(|_| !is_copy(own));
     for service in view.services() {
         if is_copy(&service.registry_auth) || is_copy(&service.previous_registry_auth) {
             transaction.update(Service {
-                registry_auth: follow(&service.registry_auth),
-                previous_registry_auth: follow(&service.previous_registry_auth),
+                registry_auth: unless_copy(&service.registry_auth),
+                previous_registry_auth: unless_copy(&service.previous_registry_auth),
                 ..Service::clone(service)
             });
         }
@@ -68,7 +53,6 @@ mod tests {
     use super::*;
     use crate::services::{self, ServiceRequest};
     use model::settings::login::RegistryLogin;
-    use model::{Node, NodeRole, Protocol};
     use serde_json::json;
 
     const NOW: Timestamp = Timestamp::UNIX_EPOCH;
@@ -82,15 +66,15 @@ mod tests {
         view.apply(view.index() + 1, &transaction.unwrap()).unwrap()
     }
 
-    /// A cluster with the login `old`, a service that relies on it, and a service with a login of its own.
-    fn cluster(protocol: Protocol) -> View {
-        let mut manager = Node::default();
-        (manager.spec.role, manager.description.protocol) = (NodeRole::Manager, Some(protocol));
-        let mut view = View::default()
-            .apply(1, Transaction::new().create(manager))
-            .unwrap();
+    /// A cluster with the login `old`, and three services: without a login, with a copy of `old`, and with another login.
+    fn cluster() -> View {
+        let mut view = View::default();
         view = after(&view, set(&view, "s1", secret("old"), NOW));
-        for (name, own) in [("relies", None), ("brings", login::header(&secret("own")))] {
+        for (name, own) in [
+            ("relies", None),
+            ("copied", login::header(&secret("old"))),
+            ("brings", login::header(&secret("own"))),
+        ] {
             let spec = json!({ "Name": name, "Mode": { "Global": {} }, "TaskTemplate": { "ContainerSpec": { "Image": "ghcr.io/ann/app" } } });
             let spec: model::ServiceSpec = serde_json::from_value(spec).unwrap();
             let request = ServiceRequest {
@@ -105,17 +89,16 @@ mod tests {
 
     #[test]
     fn a_renewed_or_removed_login_counts_for_existing_services() {
-        for protocol in [Protocol::V2, Protocol::CURRENT] {
-            let logins = |view: &View| {
-                ["relies", "brings"].map(|name| view.login_of(view.service_named(name).unwrap()))
-            };
-            let [new, own] = ["new", "own"].map(|password| login::header(&secret(password)));
-            let view = cluster(protocol);
-            let view = after(&view, set(&view, "s2", secret("new"), NOW));
-            assert_eq!(logins(&view), [new.clone(), own.clone()]);
-            let copy = &view.service_named("relies").unwrap().registry_auth;
-            assert_eq!(*copy, new.filter(|_| protocol == Protocol::V2));
-            assert_eq!(logins(&after(&view, remove_secret(&view, "s1"))), [None, own]);
-        }
+        let logins = |view: &View| {
+            ["relies", "copied", "brings"].map(|name| view.login_of(view.service_named(name).unwrap()))
+        };
+        let [new, own] = ["new", "own"].map(|password| login::header(&secret(password)));
+        let view = cluster();
+        let renewed = after(&view, set(&view, "s2", secret("new"), NOW));
+        assert_eq!(logins(&renewed), [new.clone(), new, own.clone()]);
+        assert_eq!(
+            logins(&after(&view, remove_secret(&view, "s1"))),
+            [None, None, own]
+        );
     }
 }

@@ -1,6 +1,5 @@
 //! Routes: each name belongs to one service, and none is the web page's.
 
-use model::Protocol;
 use model::errdefs::Error;
 use model::{Service, ServiceId, ServiceSpec};
 use spec::{LabelOptions, ROUTE_LABEL};
@@ -38,16 +37,16 @@ pub fn available(
     }
 }
 
-/// A board of an older release would serve a route without its sign-in, and take a tunnel's clients for the LAN.
+/// An incompatible board gets no changes: it would go on serving a route without the sign-in, and take a tunnel's clients for the LAN.
 fn check_releases(view: &View, options: &LabelOptions) -> Result<(), Error> {
     let label = match (options.sign_in, options.is_tunnel) {
         (true, _) => spec::SIGN_IN_LABEL,
         (_, true) => spec::TUNNEL_LABEL,
         _ => return Ok(()),
     };
-    view.nodes().find(|node| node.protocol() < Protocol::V3).map_or(Ok(()), |node| {
+    view.nodes().find(|node| !node.is_compatible()).map_or(Ok(()), |node| {
         Err(Error::precondition(format!(
-            "label {label}: board {} runs an older release, which would ignore it: update the board first (bramble update)",
+            "label {label}: board {} runs an incompatible release, which would ignore it: update the board first (bramble update)",
             node.description.hostname
         )))
     })

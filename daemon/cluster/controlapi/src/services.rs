@@ -2,8 +2,7 @@
 
 use crate::name_conflict::name_conflict;
 use crate::{
-    networks, port_ranges, registry_logins, routes, secrets_configs, service_names, size_limits, standalone,
-    volumes,
+    networks, port_ranges, routes, secrets_configs, service_names, size_limits, standalone, volumes,
 };
 use model::errdefs::Error;
 use model::{
@@ -61,7 +60,7 @@ pub fn create(
 ) -> Result<(Transaction, ServiceId), Error> {
     let ServiceRequest {
         mut spec,
-        mut registry_auth,
+        registry_auth,
         mut standalone,
         node,
         id,
@@ -96,8 +95,6 @@ pub fn create(
         standalone::stay(view, &mut spec, node);
     } else {
         networks::for_services(view, &spec)?;
-        registry_auth =
-            registry_auth.or_else(|| registry_logins::copy(view, view.registry_login(spec.registry())));
     }
     let service = Service {
         id: id.unwrap_or_else(|| ServiceId::generate(rng)),
@@ -167,7 +164,7 @@ pub fn update(
     };
     // The cluster's login replaces one that came with an earlier request.
     *login = registry_auth.or(match stored {
-        Some(_) => registry_logins::copy(view, stored),
+        Some(_) => None,
         None => login.take(),
     });
     // A large service can be changed, and not rolled back, rather than neither.

@@ -1,5 +1,5 @@
 //! Decides the next step of a system update from the nodes' state and the update's progress. The leader follows these steps in an operation;
-//! while a board runs 97078229, a client does.
+//! if a board is too old for that, a client does.
 //!
 //! ```text
 //!  a board:   Begin (drain, mark) → AwaitEmpty → Send → AwaitReturn → Restore → AwaitWhole → the next board

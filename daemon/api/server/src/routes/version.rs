@@ -18,9 +18,7 @@ pub(crate) const ENGINE_VERSION: &str = "29.0.0";
 /// Bramble's own release. Fields that clients read as the engine's version have [`ENGINE_VERSION`].
 pub(crate) const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
-/// The newest version that boards of 97078229 accept in a path.
-const OF_PREVIOUS_RELEASE: (u32, u32) = (1, 51);
-/// Takes the client's version to the board that answers. Boards of 97078229 ignore it, where they would refuse a newer path.
+/// Takes the client's version to the board that answers.
 const HEADER: &str = "bramble-api-version";
 
 /// A version as text.
@@ -97,13 +95,13 @@ impl ClientVersion {
         request.extensions_mut().insert(Self(version));
     }
 
-    /// A path with the version before it, for a board that may not know [`HEADER`].
+    /// A path with the version before it.
     ///
     /// # Errors
     /// 400 if that can't be read.
     pub fn in_path(self, uri: &Uri) -> Result<Uri, Error> {
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
-        parse_uri(&format!("/v{}{path}", text(self.0.min(OF_PREVIOUS_RELEASE))))
+        parse_uri(&format!("/v{}{path}", text(self.0)))
     }
 }
 
@@ -119,8 +117,6 @@ mod tests {
         assert_eq!(strip("/v1.x/info").unwrap(), "/v1.x/info");
         let uri = ClientVersion((1, 41)).in_path(&Uri::from_static("/info?a=1"));
         assert_eq!(uri.unwrap(), "/v1.41/info?a=1");
-        let uri = ClientVersion(API_VERSION).in_path(&Uri::from_static("/info"));
-        assert_eq!(uri.unwrap(), "/v1.51/info");
     }
 
     #[test]

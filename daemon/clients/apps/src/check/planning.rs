@@ -61,8 +61,7 @@ impl Check {
                 .extend(disks::shortage(api, &self.wanted.services, &self.cluster).await);
             let is_stored = choices.is_stored || choices.goes_back_to.is_some();
             let found = Box::pin(review::problems(api, self, is_stored)).await?;
-            self.is_reviewed = found.is_some();
-            self.problems.extend(found.into_iter().flatten());
+            self.problems.extend(found);
         }
         Ok(())
     }

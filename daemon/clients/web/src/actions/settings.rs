@@ -10,7 +10,6 @@ use client::ApiClient;
 use model::AccessRole;
 use model::api;
 use model::errdefs::Error;
-use model::errdefs::Reason;
 use model::settings::login::RegistryLogin;
 use serde_json::{Value, json};
 use workflows::context::{Wanted, file_name, issue};
@@ -83,15 +82,7 @@ async fn log_in(engine: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
         ))),
         false => at("registry")(error),
     })?;
-    match engine.call(api::set_login(&registry, &login)).await {
-        // A leader of release 97078229 can only remove and create the secret. It keeps unknown routes for administrators.
-        Err(error) if error.is(Reason::UnknownRoute) || error.status() == 403 => {
-            let secret = login.secret(&registry);
-            remove(engine, &secret.name).await?;
-            create(engine, json!(secret)).await?;
-        }
-        stored => stored?,
-    }
+    engine.call(api::set_login(&registry, &login)).await?;
     Ok(format!("The cluster is logged in to {registry}.").into())
 }
 

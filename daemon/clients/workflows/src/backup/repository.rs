@@ -36,7 +36,6 @@ struct Made {
     opens: bool,
     #[serde(default)]
     on_system_disk: bool,
-    /// Release 97078229 does not report it.
     id: Option<String>,
 }
 

@@ -4,7 +4,6 @@ use anyhow::Context as _;
 use client::{ApiClient, status};
 use http::Method;
 use model::api;
-use model::errdefs::Reason;
 use model::settings::backup::{self, REPOSITORY};
 use model::{BackupPlace, Labels, Secret, SecretSpec};
 use serde_json::{Value, json};
@@ -53,8 +52,6 @@ impl Settings {
         let secret = api_client
             .call(api::backup_place((!place.is_first()).then_some("second")))
             .await?;
-        // A leader of release 97078229 answers with the only place that it knows.
-        anyhow::ensure!(secret.spec.name == place.secret(), place.missing());
         let labels = secret.spec.labels.clone().unwrap_or_default();
         let (key, access) =
             backup::key_and_access(&secret.spec).context("the backup secret contains no key")?;
@@ -114,51 +111,11 @@ impl Settings {
     /// # Errors
     /// If the cluster rejects the place. Nothing is changed then.
     pub async fn store(&self, api_client: &ApiClient) -> anyhow::Result<()> {
-        match api_client
-            .call(api::set_backup_place(&self.spec(Labels::new())))
-            .await
-        {
-            Err(error) if self.place.is_first() && error.is(Reason::UnknownRoute) => {
-                self.store_in_two_steps(api_client).await
-            }
-            stored => Ok(stored?),
-        }
+        Ok(api_client.call(api::set_backup_place(&self.spec())).await?)
     }
 
-    /// A leader of release 97078229 can only remove and create the secret.
-    async fn store_in_two_steps(&self, api_client: &ApiClient) -> anyhow::Result<()> {
-        let before = Self::read(api_client).await.ok();
-        if let Some(before) = &before {
-            api_client
-                .ask(Method::DELETE, &format!("/secrets/{}", before.secret.id), None)
-                .await?;
-        }
-        let spec = self.spec(
-            before
-                .as_ref()
-                .map(|before| before.labels.clone())
-                .unwrap_or_default(),
-        );
-        let created = api_client
-            .ask(Method::POST, "/secrets/create", Some(json!(spec)))
-            .await;
-        created.map(drop).with_context(|| {
-            let lost = before.map(|before| {
-                format!(
-                    ". The cluster has lost its schedule, and the key {} of its earlier place",
-                    before.key
-                )
-            });
-            format!(
-                "cannot store the key {} in the cluster: try again{}",
-                self.key,
-                lost.unwrap_or_default()
-            )
-        })
-    }
-
-    fn spec(&self, mut labels: Labels) -> SecretSpec {
-        labels.extend(self.labels.clone());
+    fn spec(&self) -> SecretSpec {
+        let mut labels = self.labels.clone();
         REPOSITORY.set(&mut labels, Some(self.repository.clone()));
         backup::secret(self.place, labels, &self.key, &self.access)
     }

@@ -1,5 +1,6 @@
 //! Installs an image on all boards of the cluster. `rollout` checks the bundle and the cluster, and `operation` hands the update to the managers.
-//! While a board or the bundle is of 97078229, which has no such operation, `by_client` performs the steps through the Engine API.
+//! Releases before protocol 3 have no such operation, so `by_client` performs the steps through the Engine API: for a member that is too old
+//! for its cluster, and for a single board that skips releases.
 
 mod boards;
 mod by_client;

@@ -4,9 +4,9 @@ use super::entries::Inputs;
 use controlapi::{certificates, remote};
 use model::https::{Certificate, HttpsSettings};
 use model::remote::RemoteAccess;
-use model::route::{AddressList, Reach, Route, Routing, TrustedProxies};
+use model::route::{AddressList, Route, Routing, TrustedProxies};
 use model::settings::{ROUTES_PASSWORD, TRUSTED_PROXIES};
-use model::{BOARD_SUBNET, Hidden, Node, Protocol, ServiceId, Subnet};
+use model::{BOARD_SUBNET, Hidden, Node, ServiceId, Subnet};
 use state::{Kind, View};
 use std::sync::Arc;
 
@@ -75,8 +75,7 @@ fn own_addresses(inputs: &Inputs) -> AddressList {
 /// The routing that a node gets. A route whose guard the node can't enforce is left out.
 pub(super) fn for_node(routing: &Arc<Routing>, view: &View, node: Option<&Node>) -> Arc<Routing> {
     let is_trusted = node.is_some_and(|node| node.is_trusted_by(view.cluster().map(|cluster| &**cluster)));
-    let is_current = node.is_some_and(|node| node.protocol() >= Protocol::V3);
-    if is_trusted && is_current {
+    if is_trusted {
         return routing.clone();
     }
     let mut own = (**routing).clone();
@@ -85,12 +84,7 @@ pub(super) fn for_node(routing: &Arc<Routing>, view: &View, node: Option<&Node>)
     if let Some(gateway) = &mut own.gateway {
         gateway.vpn = None;
     }
-    if !is_current && !own.proxies.is_empty() {
-        own.routes.retain(|route| route.reach == Reach::Internet);
-    }
-    if !is_trusted {
-        keep_own_keys(&mut own, view, node);
-    }
+    keep_own_keys(&mut own, view, node);
     Arc::new(own)
 }
 
@@ -117,6 +111,7 @@ mod tests {
     use super::*;
     use model::NodeRole::{Manager, Worker};
     use model::remote::{Gateway, Vpn};
+    use model::route::Reach;
 
     #[test]
     fn a_node_gets_no_route_whose_guard_it_cannot_enforce() {
@@ -138,10 +133,6 @@ mod tests {
                 route("private", Reach::Lan, false),
                 route("public", Reach::Internet, false),
             ],
-            proxies: TrustedProxies {
-                named: "10.0.0.1".parse().unwrap(),
-                ..TrustedProxies::default()
-            },
             password: Some(Hidden::new("hash".to_owned())),
             gateway: Some(Gateway {
                 vpn: Some(vpn),
@@ -149,9 +140,9 @@ mod tests {
             }),
             ..Routing::default()
         });
-        let told = |protocol, role| {
+        let told = |role| {
             let mut node = Node::default();
-            (node.description.protocol, node.membership.role) = (Some(protocol), role);
+            node.membership.role = role;
             let own = for_node(&routing, &View::default(), Some(&node));
             let has_secrets = own.password.is_some() || own.gateway.as_ref().unwrap().vpn.is_some();
             (
@@ -159,12 +150,8 @@ mod tests {
                 has_secrets,
             )
         };
-        assert_eq!(
-            told(Protocol::V3, Manager),
-            ("guarded private public".to_owned(), true)
-        );
-        assert_eq!(told(Protocol::V3, Worker), ("private public".to_owned(), false));
-        assert_eq!(told(Protocol::V2, Manager), ("public".to_owned(), false));
+        assert_eq!(told(Manager), ("guarded private public".to_owned(), true));
+        assert_eq!(told(Worker), ("private public".to_owned(), false));
     }
 
     #[test]
