@@ -18,7 +18,7 @@
 //! `placement` and `dirty` compare tasks with such values: whether a board [`fits`] a task, and whether a task is still what its service
 //! wants ([`is_dirty`]). `references` collects the images and volumes that specs name ([`ServiceReferences`]).
 //! [`validate`] checks a whole spec, for the leader and for clients that plan ahead of it.
-//! `confinement` says which volumes the role `deploy` does not get ([`ReservedVolume`]), and `features` what needs a recent release ([`Feature`]).
+//! `confinement` says which volumes the role `deploy` does not get ([`ReservedVolume`]).
 //!
 //! Pure: results depend on the arguments alone. This crate must not know clocks or the cluster.
 #![deny(missing_docs)]
@@ -28,7 +28,6 @@ mod constraint;
 mod data_mounts;
 mod data_safety;
 mod dirty;
-mod features;
 mod filters;
 mod host_options;
 mod image_change;
@@ -54,7 +53,6 @@ pub use data_safety::{
     new_writers, other_data, several_writers, shared_volumes,
 };
 pub use dirty::{is_dirty, touches_tasks};
-pub use features::Feature;
 pub use filters::{Filters, Names};
 pub use host_options::{HostOptions, NamespaceMode};
 pub use image_change::ImageChanges;

@@ -4,8 +4,8 @@ use crate::cluster::{self, Cluster};
 use crate::lines;
 use crate::problem::{Field, Problem, Severity};
 use crate::translate::{Wanted, WantedService};
-use model::{NodeRole, PortConfig, PortProtocol, PortSpan, STACK_LABEL, ServiceSpec};
-use spec::{Feature, LabelOptions};
+use model::{PortConfig, PortProtocol, PortSpan, STACK_LABEL, ServiceSpec};
+use spec::LabelOptions;
 
 pub(crate) fn conflicts(app: &str, file: &str, wanted: &Wanted, cluster: &Cluster) -> Vec<Problem> {
     let mut problems = missing(file, wanted, cluster);
@@ -37,7 +37,7 @@ pub(crate) fn conflicts(app: &str, file: &str, wanted: &Wanted, cluster: &Cluste
         .collect();
     for WantedService { key, spec, .. } in &wanted.services {
         let found = others.iter().find_map(|(other, ports)| clash(spec, other, ports));
-        if let Some((at, needle, text)) = found.or_else(|| old_manager(spec, cluster)) {
+        if let Some((at, needle, text)) = found {
             problems.push(Problem::error(
                 lines::of_key(file, &["services", key, at], &needle),
                 format!("{key}: {text}"),
@@ -163,24 +163,6 @@ fn clash(spec: &ServiceSpec, other: &ServiceSpec, ports: &[PortConfig]) -> Optio
         "",
         spec::ROUTE_LABEL.to_owned(),
         format!("{name} is already the address of the service {owner}. Choose another name."),
-    ))
-}
-
-/// An earlier release may lead, and would place the tasks on any board.
-fn old_manager(spec: &ServiceSpec, cluster: &Cluster) -> Option<Found> {
-    let feature = Feature::of(&spec.task_template, &spec.labels)?;
-    let mut managers = cluster
-        .nodes
-        .iter()
-        .filter(|node| node.spec.role == NodeRole::Manager);
-    let board = &managers
-        .find(|node| !feature.is_known_to(node))?
-        .description
-        .hostname;
-    Some((
-        "",
-        String::new(),
-        format!("the release of {board} is too old for {feature}. Update the cluster first: bramble update."),
     ))
 }
 

@@ -89,34 +89,6 @@ fn a_task_waits_for_the_only_node_that_may_run_its_image_even_without_history() 
 }
 
 #[test]
-fn a_release_that_would_run_a_task_wrongly_does_not_get_the_task() {
-    let mut simulated = SimulatedCluster::new(2, 1);
-    simulated.edit_node(2, |node| node.description.protocol = Some(model::Protocol::V2));
-    create(&mut simulated, "global image=ok");
-    let mut service = simulated.service("web").unwrap();
-    let mount = serde_json::json!([{ "Type": "image", "Source": "tools", "Target": "/tools" }]);
-    let container = service.spec.task_template.container_spec.as_mut().unwrap();
-    container.mounts = serde_json::from_value(mount).unwrap();
-    simulated.commit(Transaction::new().update(service));
-    simulated.pass(SOON);
-    assert_eq!(
-        wanted(&simulated),
-        [
-            format!("{} running", node_id(1)),
-            format!("{} pending", node_id(2))
-        ]
-    );
-    let errors: Vec<String> = tasks(&simulated)
-        .into_iter()
-        .filter_map(|task| task.status.err)
-        .collect();
-    assert_eq!(
-        errors,
-        ["no suitable node (release too old for mounts of images on 1 node)"]
-    );
-}
-
-#[test]
 fn a_global_service_runs_only_on_nodes_that_can_run_its_image() {
     for (words, rejections) in [("image=only:amd64", 3), ("image=only:amd64 platform=amd64", 0)] {
         let mut simulated = mixed();

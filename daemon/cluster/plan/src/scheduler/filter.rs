@@ -8,7 +8,6 @@ use crate::local_volumes::Anchor;
 use crate::platforms::ImagePlatform;
 use model::Ailment;
 use model::errdefs::Reason;
-use spec::Feature;
 use std::collections::BTreeMap;
 
 /// The reason why a node is unsuitable; the first one that applies is reported.
@@ -32,8 +31,6 @@ pub(crate) enum Rejection {
     Devices,
     /// Its kernel has no WireGuard, and the task is in an encrypted network.
     Encryption,
-    /// Its release lacks something that the task needs.
-    TooOld(Feature),
     /// The image does not run on it.
     Platform,
     /// Tasks on another board use a replicated volume, given by its index in the requirements.
@@ -74,11 +71,6 @@ pub(crate) fn permanent_rejection(node_info: &NodeInfo, requirements: &Requireme
         Some(Rejection::Devices)
     } else if !constraint_enforcer::encrypts(requirements.encrypted, &node_info.node) {
         Some(Rejection::Encryption)
-    } else if let Some(feature) = requirements
-        .feature
-        .filter(|feature| !feature.is_known_to(&node_info.node))
-    {
-        Some(Rejection::TooOld(feature))
     } else {
         (!runs).then_some(Rejection::Platform)
     }
@@ -191,7 +183,6 @@ pub(crate) fn words(rejection: Rejection, count: usize, requirements: &Requireme
         Rejection::Constraints => format!("scheduling constraints not satisfied on {nodes}"),
         Rejection::Devices => format!("device not found on {nodes}"),
         Rejection::Encryption => format!("no WireGuard for encrypted networks on {nodes}"),
-        Rejection::TooOld(feature) => format!("release too old for {feature} on {nodes}"),
         Rejection::Platform => format!("unsupported platform on {nodes}"),
         Rejection::VolumeInUse(at) => {
             let (name, board) = volume(at);

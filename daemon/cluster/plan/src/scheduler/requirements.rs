@@ -7,7 +7,7 @@ use crate::local_volumes::Binding;
 use crate::platforms::{self, ImagePlatform};
 use crate::shared_networks;
 use model::{DiscreteResource, NodeId, PortConfig, PortSpan, Task};
-use spec::{Constraint, Feature, LabelOptions};
+use spec::{Constraint, LabelOptions};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -26,8 +26,6 @@ pub(crate) struct Requirements {
     pub(crate) memory: i64,
     pub(crate) generic_resources: Vec<DiscreteResource>,
     pub(crate) host_ports: Vec<PortSpan>,
-    /// What it needs of a board's release.
-    pub(crate) feature: Option<Feature>,
     /// One of its networks is encrypted.
     pub(crate) encrypted: bool,
     /// On one board; 0: any number.
@@ -73,7 +71,6 @@ impl Requirements {
                 .filter_map(|resource| resource.discrete_resource_spec.clone())
                 .collect(),
             host_ports: host_ports(task),
-            feature: Feature::of(&task.spec, &task.origin.service_labels),
             encrypted: constraint_enforcer::is_encrypted(task),
             max_replicas: placement
                 .and_then(|placement| placement.max_replicas)
