@@ -196,9 +196,6 @@ fn bundles_come_from_web_servers_and_failures_are_survived() -> Result<()> {
     lab.part("a release, version 4", || {
         a_release_is_found_and_installed(lab, &mut boards)
     })?;
-    lab.part("back to a release without the operation", || {
-        the_client_installs_an_older_release(lab, &mut boards)
-    })?;
     lab.part("shutdown", || {
         bramble(lab.board(2), &["shutdown", "--yes"]).ok()?;
         let is_asked = |board: &Board| board.hardware().join("systemctl-poweroff").exists();
@@ -272,20 +269,23 @@ fn a_release_is_found_and_installed(lab: &Lab, boards: &mut [Appliance<'_>]) -> 
     command(board, "update --releases off").ok().map(drop)
 }
 
-/// The client drains each board and sends it the bundle, as it does for boards of 97078229.
-fn the_client_installs_an_older_release(lab: &Lab, boards: &mut [Appliance<'_>]) -> Result<()> {
-    let ask = lab.board(leader(lab, a_manager(lab)?)?);
+/// A release of protocol 2 could not read the operation, so the client drains the board and sends it the bundle.
+#[test]
+fn a_single_board_goes_back_to_a_distant_release() -> Result<()> {
+    let lab = &Lab::prepare("update-back", 1)?;
+    let boards = &mut appliances(lab, "4")?;
+    let ask = lab.board(1);
     let file = bundle(&ask.state_dir(), "1")?;
     std::fs::write(
         &file,
-        std::fs::read_to_string(&file)?.replace("protocol-3", "protocol-2"),
+        std::fs::read_to_string(&file)?.replace("protocol-4", "protocol-2"),
     )?;
     let (well, said, _) = Update::begin(&ask.docker_host(), &file)?.ended(lab, boards)?;
     ensure!(!well && said.contains("is older than 4"), "{said}");
     let arguments = ["--allow-older".as_ref(), "--bundle".as_ref(), file.as_os_str()];
     let (well, said, order) = Update::of(&ask.docker_host(), &arguments)?.ended(lab, boards)?;
     ensure!(
-        well && order.len() == 3 && !said.contains("The managers carry on"),
+        well && order.len() == 1 && !said.contains("The managers carry on"),
         "{order:?}: {said}"
     );
     Ok(())
@@ -322,10 +322,10 @@ fn a_failure_ends_it(lab: &Lab, boards: &mut [Appliance<'_>]) -> Result<()> {
     // The same length, which the bundle's last bytes state.
     let distant = bundle(&ask.state_dir(), "9999")?;
     let text = std::fs::read_to_string(&distant)?;
-    std::fs::write(&distant, text.replace("build=protocol-3", "build=protocol-5"))?;
+    std::fs::write(&distant, text.replace("build=protocol-4", "build=protocol-6"))?;
     let (well, said, order) = Update::begin(&host, &distant)?.ended(lab, boards)?;
     ensure!(!well && order.is_empty(), "{said}");
-    contains(&said, "install a release with protocol 4 on all boards first")
+    contains(&said, "install a release with protocol 5 on all boards first")
 }
 
 /// One board fetches a bundle from a web server, and no card keeps it. What is wrong with it is said before any board is drained.
