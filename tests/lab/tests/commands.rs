@@ -17,8 +17,8 @@ fn short_chaos() -> Result<()> {
 }
 
 #[test]
-fn state_and_backups_of_every_release_open() -> Result<()> {
-    cargo_lab("upgrade --recorded")
+fn state_of_every_release_and_backups_of_the_last_open() -> Result<()> {
+    cargo_lab("upgrade --recorded --quick")
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod found;
 mod image_names;
 mod inventory;
 mod mixed;
+mod operations;
 mod recorded;
 
 use std::path::Path;
@@ -26,9 +27,10 @@ use data::Data;
 use found::{BOARDS, WEB};
 use image_names::ImageNames;
 use inventory::Inventory;
+use operations::Held;
 
 /// The commits of all releases, the oldest first. Their stored state and their backups must open.
-const RELEASES: [&str; 3] = ["cbcde2f", "1af505fb", "97078229"];
+const RELEASES: [&str; 4] = ["cbcde2f", "1af505fb", "97078229", "04db3721"];
 /// The last release, whose boards must work beside today's.
 pub const RELEASED: &str = RELEASES[RELEASES.len() - 1];
 
@@ -36,7 +38,7 @@ pub const RELEASED: &str = RELEASES[RELEASES.len() - 1];
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     cargo lab upgrade                       from the last release\n  \
-    cargo lab upgrade --recorded            only open what every release has stored, as CI does\n  \
+    cargo lab upgrade --recorded            only open what every release has stored\n  \
     cargo lab upgrade --from HEAD~20        from another commit; its daemon is built once and kept\n  \
     LAB_KEEP=1 cargo lab upgrade            the cluster stays up, also after a failure: cargo lab sh 1 --name upgrade")]
 pub struct Upgrade {
@@ -49,6 +51,9 @@ pub struct Upgrade {
     /// Only open the state and the backups in tests/lab/recorded; builds no old daemon
     #[arg(long, conflicts_with_all = ["from", "record"])]
     recorded: bool,
+    /// Restore only the last release's backups, as the first tier does
+    #[arg(long, requires = "recorded")]
+    quick: bool,
 }
 
 impl Upgrade {
@@ -57,7 +62,7 @@ impl Upgrade {
         Build {}.run()?;
         let mut story = StepReport::default();
         if self.recorded {
-            return open_recorded(&mut story);
+            return open_recorded(self.quick, &mut story);
         }
         let log = Path::new("");
         let old = story.step(&format!("the daemon of {}", self.from), log, || {
@@ -66,6 +71,7 @@ impl Upgrade {
         if self.record {
             return recorded::record(&self.from, &old);
         }
+        let is_compatible = found::protocol(&old)? + 1 >= found::protocol(&daemon_binary())?;
         let lab = Lab::owned(
             "upgrade",
             Options {
@@ -76,14 +82,26 @@ impl Upgrade {
         let log = lab.board(1).log();
         let cards = lab.board(1).state_dir().with_file_name("cards");
         story.step("it founds a cluster", &log, || found::found(&lab))?;
+        if is_compatible {
+            story.step("it runs containers with hooks for backups", &log, || {
+                operations::prepare(&lab)
+            })?;
+        }
         let data = story.step("it makes twins of a volume, and backups", &log, || {
             Data::make(&lab)
         })?;
         let names = story.step("it names images", &log, || ImageNames::make(&lab))?;
+        let hold = || Held::begin(&lab, lab.board(1), "cards");
+        let held = is_compatible.then(|| story.step("it begins a backup and a restore", &log, hold));
+        let held = held.transpose()?;
         let (before, cards) = story.step("what the cluster has is noted", &log, || {
             Ok((Inventory::of(&lab)?, Cards::copy(&lab, &cards)?))
         })?;
-        match found::has_protocol_2(lab.board(1)) {
+        // The operations stay open on the copies of the cards.
+        if let Some(held) = &held {
+            story.step("it ends the backup and the restore", &log, || held.release(&lab))?;
+        }
+        match is_compatible {
             true => board_by_board(&lab, &before, &mut story).context("after an update board by board")?,
             false => story.step(
                 "its boards can't work beside today's, and are updated together",
@@ -110,19 +128,28 @@ impl Upgrade {
                     found::works(&lab)
                 },
             )
-            .context("after an update of all boards at once")
+            .context("after an update of all boards at once")?;
+        held.map_or(Ok(()), |held| end_held(&lab, &held, &mut story))
     }
 }
 
+/// Has today's leader end the operations that the old daemon began.
+fn end_held(lab: &Lab, held: &Held<'_>, story: &mut StepReport) -> Result<()> {
+    let what = "the old daemon's operations are finished or undone";
+    let endings = story.step(what, &lab.board(1).log(), || held.release(lab))?;
+    story.note(endings);
+    Ok(())
+}
+
 /// Opens the state and the backups of every release, also after a failure.
-fn open_recorded(story: &mut StepReport) -> Result<()> {
+fn open_recorded(is_quick: bool, story: &mut StepReport) -> Result<()> {
     let (log, mut results) = (Path::new(""), Vec::new());
     for (release, commit) in RELEASES.into_iter().enumerate() {
         let mut step = |what: String, act: fn(usize) -> Result<()>| {
             results.push(story.step(&what, log, || act(release)).context(what));
         };
         step(format!("the state of {commit} opens"), recorded::state_opens);
-        if release >= contents::FIRST_WITH_BACKUPS {
+        if release >= contents::FIRST_WITH_BACKUPS && (!is_quick || commit == RELEASED) {
             step(
                 format!("the backups of {commit} restore"),
                 recorded::backups_restore,
@@ -154,6 +181,12 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
         image_names::move_between_versions(lab)?;
         mixed::work(lab, "old-leads", 8091)
     })?;
+    story.step("every board saves and restores for the old leader", &log, || {
+        operations::work(lab, "old-leads")
+    })?;
+    let held = story.step("the old leader begins a backup and a restore", &log, || {
+        Held::begin(lab, lab.board(last), "mixed")
+    })?;
     story.step(
         "the leader is updated; a new leader leads an old follower",
         &log,
@@ -164,6 +197,10 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
             mixed::work(lab, "new-leads", 8092)
         },
     )?;
+    end_held(lab, &held, story)?;
+    story.step("every board saves and restores for the new leader", &log, || {
+        operations::work(lab, "new-leads")
+    })?;
     story.step("the last board is updated", &log, || update(lab, last))?;
     story.step("all is there, and nothing was restarted", &log, || {
         before.is_kept(lab)?;

@@ -7,7 +7,7 @@ use machine::{Hardware, Machine, Site};
 
 use super::{
     Task,
-    checks::{card_of, comes_up, create, fetched, load_image, member, reachable},
+    checks::{card_of, comes_up, create, fetched, load_image, member, prints, reachable},
     story::StepReport,
     updating::{Slots, UPDATE, Update, context, slots},
 };
@@ -51,7 +51,7 @@ pub fn over_release(last: &Task, new: &NewRelease<'_>, story: &mut StepReport) -
     let update = |machine: &Machine| Update::by(new.program, machine, &context, new.bundle);
     story.step("the new release is tried, and loses power", &log, || {
         let mut run = update(machine)?;
-        run.says(machine, "restarting")?;
+        run.says(machine, "The managers carry on")?;
         machine.expect("bramble: trying version", UPDATE)?;
         reachable(machine)?;
         member(machine)?;
@@ -61,10 +61,8 @@ pub fn over_release(last: &Task, new: &NewRelease<'_>, story: &mut StepReport) -
     story.step("the last release is back, with its data", &log, || {
         reachable(machine)?;
         member(machine)?;
-        // The interrupted update has left the board drained.
-        machine
-            .sh("docker node update --availability active $(hostname)")
-            .ok()?;
+        // The operation resumes, finds the old system, and lets the board take tasks again.
+        prints(machine, "bramble operation ls", " failed (")?;
         runs(machine, &old, &page)
     })?;
     story.step("the new release is installed, with the data", &log, || {

@@ -321,7 +321,7 @@ pub const SECOND_TIER: [&Part; 35] = [
     },
     &Part {
         name: "upgrade",
-        covers: "Clusters of the last release get today's daemon board by board, and those of the release before it all at once",
+        covers: "Clusters of the last release get today's daemon board by board, and those of the release before it all at once; the backups of every release restore",
         minutes: 9,
         needs: &[&BUILD],
         paths: &[
@@ -334,7 +334,11 @@ pub const SECOND_TIER: [&Part; 35] = [
                 "tests/lab/src/verbs/upgrade",
             ],
         ],
-        work: Work::Commands(&["cargo lab upgrade", "cargo lab upgrade --from 1af505fb"]),
+        work: Work::Commands(&[
+            "cargo lab upgrade",
+            "cargo lab upgrade --from 97078229",
+            "cargo lab upgrade --recorded",
+        ]),
     },
     &Part {
         name: "chaos-long",

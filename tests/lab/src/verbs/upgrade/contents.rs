@@ -4,6 +4,7 @@
 const FIRST: usize = 0;
 pub const FIRST_WITH_BACKUPS: usize = 1;
 const FIRST_WITH_APPS: usize = 2;
+const FIRST_WITH_WHOLE_APPS: usize = 3;
 
 /// The port of the service `pages`, which serves the volume's file, the secret and the config.
 pub const PORT: u16 = 8080;
@@ -79,6 +80,13 @@ const CONTENTS: &[Content] = &[
         answer: "nginx:1.10",
         ..SAVED
     },
+    Content {
+        since: FIRST_WITH_WHOLE_APPS,
+        make: "bramble app stop notes",
+        ask: "bramble app ls | grep notes",
+        answer: "stopped",
+        ..SAVED
+    },
     // The target stays although its test fails. The image's name is stored too, but can't be shown without containerd's files.
     Content {
         since: FIRST_WITH_APPS,
@@ -102,6 +110,13 @@ const CONTENTS: &[Content] = &[
         ask: "bramble backup ls",
         answer: "00:00",
         ..SAVED
+    },
+    Content {
+        since: FIRST_WITH_WHOLE_APPS,
+        make: "bramble restore --app pages --yes",
+        ask: "bramble operation ls | grep 'restore the data of pages'",
+        answer: "done",
+        is_saved: false,
     },
     Content {
         make: "docker run --rm --volume data:/data alpine sh -c 'printf recorded >/data/page; sync'",

@@ -1,6 +1,6 @@
 //! The cluster that is updated: something of everything that users make.
 
-use std::fs;
+use std::{fs, path::Path, process::Command};
 
 use anyhow::{Context, Result, ensure};
 use lab::{
@@ -58,6 +58,15 @@ pub fn found(lab: &Lab) -> Result<()> {
         said.contains("Complete")
     })?;
     works(lab)
+}
+
+/// A daemon's protocol version. Daemons of protocol 1 name none.
+pub fn protocol(daemon: &Path) -> Result<u32> {
+    let version = lab::run(Command::new(daemon).arg("--version")).ok()?;
+    match version.split_once("(node protocol ") {
+        Some((_, rest)) => Ok(rest.split(')').next().unwrap_or(rest).parse()?),
+        None => Ok(1),
+    }
 }
 
 /// True if a board runs 97078229 or a later release, which has local volumes and image names in the store.

@@ -64,7 +64,7 @@ pub fn work(lab: &Lab, name: &str, port: u16) -> Result<()> {
     change_app(lab, name)
 }
 
-/// Deploys a version of an app by way of every board, with today's command. An old board or leader takes it in single requests.
+/// Deploys a version of an app by way of every board, with today's command.
 fn change_app(lab: &Lab, name: &str) -> Result<()> {
     const FILE: &str = "services: {web: {image: whoami, environment: ['BOARD=${BOARD}', 'TOKEN=${TOKEN}']}}";
     let (app, command) = (format!("{name}-app"), daemon_binary());
