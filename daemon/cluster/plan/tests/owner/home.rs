@@ -254,7 +254,7 @@ impl Home {
                     tags: vec![moment.clone()],
                     twin: share.twins.contains(&name),
                     incomplete,
-                    bytes: 1,
+                    size: 1,
                     ..Default::default()
                 });
                 saved.push(SavedVolume {

@@ -69,7 +69,7 @@ fn an_unanswered_call_leaves_a_task_that_takes_no_more_connections() {
 }
 
 fn call_a_silent_task(give_up: fn(&mut Boards)) {
-    place::run(async |place| {
+    place::run(async move |place| {
         let mut boards = Boards::new(&place.dir).await;
         let tasks = boards.populate().await;
         for task in &tasks {
