@@ -33,6 +33,7 @@ Examples:
   bramble update --bundle bramble.raucb    update the system of all boards
 
 Manage the cluster with the docker command, on any board. bramble only adds the commands that docker lacks.
+Exit codes: 0 done, 1 failed, 2 wrong arguments, 3 an operation is incomplete, 4 it was cancelled.
 Run bramble COMMAND --help for examples and details.";
 
 /// Use several boards as one computer, with the docker command.
@@ -191,7 +192,7 @@ fn done(result: anyhow::Result<()>) -> ExitCode {
             // Errors quote programs and servers, which must not control the terminal.
             let is_control = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\t');
             eprintln!("bramble: {}", format!("{error:#}").replace(is_control, " "));
-            ExitCode::FAILURE
+            ExitCode::from(cli::exit_code(&error))
         }
     }
 }

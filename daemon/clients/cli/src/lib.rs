@@ -24,6 +24,7 @@ mod update;
 mod volume;
 
 pub use console::{AskPassword, PagePassword};
+pub use operation::exit_code;
 pub use question::ask;
 
 use clap::Subcommand;

@@ -1,15 +1,14 @@
 //! `bramble operation`, and the way in which other commands start an operation and follow it.
 
 use crate::terminal::{ago, show_progress, size};
-use anyhow::bail;
 use clap::Subcommand;
 use client::ApiClient;
+use client::operations::{NotDone, Polled, Watch, check_done, retry};
 use model::api;
+use model::errdefs::Error;
 use model::{Operation, OperationId, OperationSpec, OperationState, Timestamp};
 use std::io::IsTerminal as _;
-use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::time::{Instant, sleep};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -17,12 +16,10 @@ Examples:
   bramble operation follow 4fq     show an operation's progress until it ends; an ID prefix is enough
   bramble operation cancel 4fq     cancel an operation and roll it back
 
-The managers run operations, so an operation continues when the command that started it exits.";
+The managers run operations, so an operation continues when the command that started it exits.
+A command that follows an operation exits with 0 if the operation is done, 1 if it has failed, 3 if it is
+incomplete, and 4 if it was cancelled.";
 
-/// How often an operation is polled.
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// How long to retry while the cluster is unavailable, as during an election or a restart of this board's daemon.
-const TIMEOUT: Duration = Duration::from_secs(90);
 /// Characters of an id in a list.
 const SHORT_ID: usize = 12;
 
@@ -36,7 +33,7 @@ pub enum Command {
         #[arg(short, long)]
         quiet: bool,
     },
-    /// Show an operation's progress until it ends. Fails if the operation does.
+    /// Show an operation's progress until it ends. The exit code tells how it ended.
     #[command(after_help = EXAMPLES)]
     Follow {
         /// The operation's id.
@@ -68,114 +65,159 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
         }
         Command::Follow { id } => succeeded(follow(api_client, &id).await?)?,
         Command::Cancel { id } => {
+            check_reachable(api_client).await?;
             cancel(api_client, &id).await?;
             follow(api_client, &id).await?
         }
     };
-    println!("{}: {}", ended.title, ended.status.state);
+    println!("{}: {}", ended.title, ended.status.reported_state());
     Ok(())
 }
 
 /// Starts an operation and follows it to its end. Ctrl-C cancels it.
 ///
 /// # Errors
-/// If it is refused, fails or is cancelled.
+/// If it is refused, or does not end as done.
 pub(crate) async fn carry_out(api_client: &ApiClient, spec: &OperationSpec) -> anyhow::Result<Operation> {
+    check_reachable(api_client).await?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let id = OperationId::generate(&mut rand::rng());
-    api_client.call(api::start_operation(id.as_str(), spec)).await?;
-    let following = follow(api_client, id.as_str());
-    tokio::pin!(following);
+    let id = id.as_str();
+    let mut following = Box::pin(follow(api_client, id));
+    let running = Box::pin(async {
+        patiently(|| api_client.call(api::start_operation(id, spec))).await?;
+        following.as_mut().await
+    });
     tokio::select! {
-        ended = &mut following => return succeeded(ended?),
+        ended = running => return succeeded(ended?),
         _ = interrupt.recv() => {}
     }
     show_progress("");
-    match cancel(api_client, id.as_str()).await {
-        Ok(()) => eprintln!("cancelling; press Ctrl-C again to exit and let the managers finish"),
-        Err(error) => eprintln!("{error:#}"),
-    }
+    eprintln!("cancelling; press Ctrl-C again to exit and let the managers finish");
+    let interrupted = || {
+        anyhow::Error::new(NotDone {
+            state: OperationState::Cancelled,
+            message: "interrupted: see bramble operation ls".to_owned(),
+        })
+    };
+    let cancelling = Box::pin(async {
+        match cancel(api_client, id).await {
+            Ok(()) => {}
+            // No leader has taken the request to start it.
+            Err(error) if client::is_missing(&error) => return Err(interrupted()),
+            Err(error) => eprintln!("{error}"),
+        }
+        following.await
+    });
     tokio::select! {
-        ended = following => succeeded(ended?),
-        _ = interrupt.recv() => Err(Cancelled(format!("interrupted: see bramble operation follow {id}")).into()),
+        ended = cancelling => succeeded(ended?),
+        _ = interrupt.recv() => Err(interrupted()),
     }
 }
 
-/// Follows an operation that this command has not started.
+/// Follows an operation that has been started.
 ///
 /// # Errors
-/// If it fails or is cancelled.
+/// If it does not end as done.
 pub(crate) async fn follow_to_success(api_client: &ApiClient, id: &OperationId) -> anyhow::Result<Operation> {
     succeeded(follow(api_client, id.as_str()).await?)
 }
 
-async fn cancel(api_client: &ApiClient, id: &str) -> anyhow::Result<()> {
-    Ok(api_client.call(api::cancel_operation(id)).await?)
+/// A wrong socket must fail at once, rather than count as an outage.
+async fn check_reachable(api_client: &ApiClient) -> Result<(), Error> {
+    api_client.ask(http::Method::GET, "/_ping", None).await.map(drop)
 }
 
-/// The error of an operation that a user has ended.
-#[derive(Debug)]
-pub(crate) struct Cancelled(String);
+/// Repeats an idempotent request while the cluster is unavailable, and tells the user.
+pub(crate) async fn patiently<T, F: Future<Output = Result<T, Error>>>(
+    request: impl FnMut() -> F,
+) -> Result<T, Error> {
+    let mut line = StatusLine::default();
+    let answer = retry(request, |error| line.show_outage(&error)).await;
+    show_progress("");
+    answer
+}
 
-impl std::fmt::Display for Cancelled {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str(&self.0)
+async fn cancel(api_client: &ApiClient, id: &str) -> Result<(), Error> {
+    patiently(|| api_client.call(api::cancel_operation(id))).await
+}
+
+/// The ending that a command's error stands for.
+pub(crate) fn ending(error: &anyhow::Error) -> OperationState {
+    let not_done = error.downcast_ref::<NotDone>();
+    not_done.map_or(OperationState::Failed, |not_done| not_done.state)
+}
+
+/// The exit code of a command with this error. The code 2 is for wrong arguments.
+pub fn exit_code(error: &anyhow::Error) -> u8 {
+    match ending(error) {
+        OperationState::Incomplete => 3,
+        OperationState::Cancelled => 4,
+        _ => 1,
     }
 }
 
-impl std::error::Error for Cancelled {}
-
 fn succeeded(operation: Operation) -> anyhow::Result<Operation> {
-    let (title, status) = (&operation.title, &operation.status);
-    match (status.state, &status.error) {
-        (OperationState::Done, _) => Ok(operation),
-        (_, Some(error)) => bail!("{title} failed: {error}"),
-        (_, None) => Err(Cancelled(format!("{title} was cancelled")).into()),
+    check_done(&operation)?;
+    Ok(operation)
+}
+
+/// Progress on standard error. A terminal shows the details in one line, and a log gets a line for each new summary.
+#[derive(Default)]
+struct StatusLine {
+    logged: String,
+}
+
+impl StatusLine {
+    fn show(&mut self, summary: &str, details: &str) {
+        show_progress(details);
+        if !std::io::stderr().is_terminal() && self.logged != summary {
+            eprintln!("{summary}");
+            summary.clone_into(&mut self.logged);
+        }
+    }
+
+    fn show_outage(&mut self, error: &Error) {
+        let summary = "waiting for the cluster to answer";
+        self.show(summary, &format!("{summary} ({error})"));
     }
 }
 
 /// Shows an operation's progress and notes, and returns it once it has ended.
 async fn follow(api_client: &ApiClient, id: &str) -> anyhow::Result<Operation> {
-    let mut answered = Instant::now();
-    let (mut notes_shown, mut stage_shown) = (0, String::new());
+    let (mut watch, mut line) = (Watch::new(api_client, id), StatusLine::default());
+    let mut notes_shown = 0;
     loop {
-        let operation: Operation = match api_client.call(api::operation(id)).await {
-            Ok(operation) => operation,
-            Err(error) if error.status() < 500 => return Err(error.into()),
-            Err(error) if answered.elapsed() > TIMEOUT => {
-                return Err(anyhow::Error::new(error).context(format!(
-                    "the operation resumes when the cluster is available: see bramble operation follow {id}"
-                )));
-            }
-            Err(_) => {
-                show_progress("waiting for the cluster to answer");
-                sleep(CHECK_INTERVAL).await;
+        let operation = match watch.poll().await? {
+            Polled::Current(operation) => operation,
+            Polled::Outage(error) => {
+                line.show_outage(&error);
                 continue;
             }
         };
-        answered = Instant::now();
         show_progress("");
         for note in operation.status.notes.iter().skip(notes_shown) {
             println!("{note}");
         }
         notes_shown = operation.status.notes.len();
         if operation.status.state.has_ended() {
-            return Ok(operation);
+            return Ok(*operation);
         }
-        show_progress(&format!("{}: {}", operation.title, progress(&operation)));
-        if !std::io::stderr().is_terminal() && stage(&operation) != stage_shown {
-            stage_shown = stage(&operation);
-            eprintln!("{}: {stage_shown}", operation.title);
-        }
-        sleep(CHECK_INTERVAL).await;
+        let title = &operation.title;
+        line.show(
+            &format!("{title}: {}", stage(&operation)),
+            &format!("{title}: {}", progress(&operation)),
+        );
     }
 }
 
-/// The phase of a running operation, else its state.
+/// The phase of a running operation or the reason why it waits, else its state.
 fn stage(operation: &Operation) -> String {
-    match operation.status.state {
-        OperationState::Running => operation.status.phase.to_string(),
-        state => state.to_string(),
+    let status = &operation.status;
+    match (status.reported_state(), &status.waiting) {
+        (OperationState::Running, Some(waiting)) => waiting.message.clone(),
+        (OperationState::Running, None) => status.phase.to_string(),
+        (state, _) => state.to_string(),
     }
 }
 
@@ -193,7 +235,7 @@ fn progress(operation: &Operation) -> String {
         .error
         .clone()
         .or(of_step)
-        .filter(|detail| !detail.is_empty())
+        .filter(|detail| !detail.is_empty() && *detail != stage(operation))
     {
         Some(detail) => format!("{} ({detail})", stage(operation)),
         None => stage(operation),
@@ -229,7 +271,44 @@ fn table(all: Vec<Operation>, quiet: bool, now: Timestamp) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{Move, Phase, Progress};
+    use model::{Move, Phase, Progress, Waiting};
+
+    fn check() -> Operation {
+        Operation::new(
+            "a".into(),
+            OperationSpec::CheckBackups,
+            "check".to_owned(),
+            Timestamp::UNIX_EPOCH,
+        )
+    }
+
+    #[test]
+    fn the_exit_code_and_the_list_tell_the_ending() {
+        for (state, error, code, shown) in [
+            (OperationState::Done, None, 0, "done"),
+            (OperationState::Failed, Some("why"), 1, "failed (why)"),
+            (OperationState::Incomplete, Some("why"), 3, "incomplete (why)"),
+            (OperationState::Done, Some("why"), 3, "incomplete (why)"),
+            (OperationState::Cancelled, None, 4, "cancelled"),
+        ] {
+            let mut operation = check();
+            (operation.status.state, operation.status.error) = (state, error.map(str::to_owned));
+            assert_eq!(progress(&operation), shown);
+            let failure = succeeded(operation).err();
+            assert_eq!(failure.map_or(0, |error| exit_code(&error.context("more"))), code);
+        }
+    }
+
+    #[test]
+    fn a_waiting_operation_shows_its_reason_once() {
+        let (mut operation, reason) = (check(), "waiting for b, which does not answer");
+        operation.status.waiting = Some(Waiting {
+            operation: None,
+            message: reason.to_owned(),
+        });
+        operation.progress = Some(Progress::message(reason));
+        assert_eq!(progress(&operation), reason);
+    }
 
     #[test]
     fn the_list_shows_progress_and_errors() {

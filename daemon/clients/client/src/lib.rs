@@ -4,6 +4,7 @@
 
 mod change;
 mod host;
+pub mod operations;
 mod streams;
 
 pub use change::Object;

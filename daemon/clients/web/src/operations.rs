@@ -14,11 +14,13 @@ pub(crate) fn sorted(all: &[Operation]) -> Vec<&Operation> {
 /// The state of an operation in a word or two, and its colour.
 pub(crate) fn state(operation: &Operation) -> (Level, String) {
     let status = &operation.status;
-    match status.state {
+    match status.reported_state() {
         OperationState::Running if operation.cancel => (Level::Quiet, "cancelling".to_owned()),
+        OperationState::Running if status.waiting.is_some() => (Level::Quiet, "waiting".to_owned()),
         OperationState::Running => (Level::Quiet, status.phase.to_string()),
         OperationState::Undoing if status.error.is_some() => (Level::Warm, "undoing".to_owned()),
         OperationState::Done => (Level::Well, "done".to_owned()),
+        OperationState::Incomplete => (Level::Warm, "incomplete".to_owned()),
         OperationState::Failed => (Level::Bad, "failed".to_owned()),
         state => (Level::Quiet, state.to_string()),
     }
@@ -43,6 +45,15 @@ pub(crate) mod tests {
         let mut operation = Operation::new(id.into(), spec, format!("move {id}"), time);
         operation.status.state = state;
         operation
+    }
+
+    #[test]
+    fn an_operation_that_lacks_data_is_not_green() {
+        for stored in [OperationState::Done, OperationState::Incomplete] {
+            let mut restore = operation("a", 0, stored);
+            restore.status.error = Some("files are lost".to_owned());
+            assert_eq!(state(&restore), (Level::Warm, "incomplete".to_owned()));
+        }
     }
 
     #[test]

@@ -45,7 +45,7 @@ impl Progress {
             _ => None,
         })?;
         let ((boards, note), status) = (boards_of(operation, nodes)?, &operation.status);
-        let ended = status.state.has_ended().then(|| match status.state {
+        let ended = status.state.has_ended().then(|| match status.reported_state() {
             OperationState::Done => Ok(()),
             _ => Err(status
                 .error

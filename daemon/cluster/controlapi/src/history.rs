@@ -143,7 +143,7 @@ fn of_operation(before: &ClusterView, after: &ClusterView, id: &OperationId) -> 
         .view
         .operation(id)
         .filter(|operation| operation.parent.is_none())?;
-    let (state, title) = (operation.status.state, &operation.title);
+    let (state, title) = (operation.status.reported_state(), &operation.title);
     let had_ended = before
         .view
         .operation(id)
@@ -165,7 +165,8 @@ fn of_operation(before: &ClusterView, after: &ClusterView, id: &OperationId) -> 
         (None, None) => ("operation", ""),
     };
     Some(HistoryEntry {
-        severity: (state == OperationState::Failed).then_some(Severity::Warning),
+        severity: matches!(state, OperationState::Failed | OperationState::Incomplete)
+            .then_some(Severity::Warning),
         ..HistoryEntry::event(after.now, object, name, &format!("operation-{outcome}"), message)
     })
 }

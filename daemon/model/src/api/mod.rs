@@ -70,7 +70,7 @@ routes! {
 
     /// Running and recent operations, oldest first.
     View GET "/bramble/operations" operations() -> Vec<Operation>;
-    /// The operation whose ID has this prefix.
+    /// The operation whose ID has this prefix, or into which the backup with this ID was merged.
     View GET "/bramble/operations/{id}" operation(id) -> Operation;
     /// Starts an operation. The client chooses an ID of 25 lowercase letters and digits, so that a retry starts no second one.
     Admin PUT "/bramble/operations/{id}" start_operation(id) with (OperationSpec) -> ();

@@ -15,7 +15,7 @@ use futures::StreamExt as _;
 use httpd::body::{self, ExactJson, incoming};
 use httpd::json_lines::lines;
 use httpd::{HttpError, JsonList, Query};
-use model::{LocalVolume, Operation, OperationSpec, StepRequest};
+use model::{LocalVolume, Operation, OperationId, OperationSpec, StepRequest};
 
 /// The path at which a board performs steps.
 pub const STEPS: &str = "/bramble/board/steps";
@@ -41,7 +41,8 @@ pub(crate) fn routes() -> Router<ApiState> {
 
 async fn find(state: &ApiState, id: &str) -> Result<Operation, Error> {
     let mut all = state.backend.view().await?.operations();
-    all.retain(|operation| operation.id.as_str().starts_with(id));
+    let whole = OperationId::from(id);
+    all.retain(|operation| operation.id.as_str().starts_with(id) || operation.has_id(&whole));
     match (all.pop(), all.len()) {
         (Some(operation), 0) => Ok(operation),
         (Some(_), _) => Err(Error::Invalid(format!(

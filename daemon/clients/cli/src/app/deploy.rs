@@ -1,6 +1,7 @@
 //! The steps of every deployment: check, plan, questions, and the wait for the services.
 
 use super::report;
+use crate::operation::patiently;
 use crate::question::confirm;
 use crate::terminal::show_progress;
 use anyhow::{bail, ensure};
@@ -145,7 +146,7 @@ pub(super) async fn wait(api: &ApiClient, name: &str, how: &How) -> anyhow::Resu
 pub(super) async fn wait_until_running(api: &ApiClient, name: &str) -> anyhow::Result<()> {
     let (mut told, mut stable) = (BTreeMap::new(), 0);
     loop {
-        let waiting = apps::waiting(api, name).await?;
+        let waiting = patiently(|| apps::waiting(api, name)).await?;
         if let Some(failed) = waiting.iter().find(|one| one.has_failed) {
             let (service, reason) = (&failed.service, &failed.reason);
             bail!(

@@ -2,12 +2,12 @@
 
 use super::access::S3Options;
 use super::{restore_app, restore_cluster, restore_lost, snapshots};
-use crate::operation::carry_out;
-use anyhow::{Context as _, anyhow, ensure};
+use crate::operation::{carry_out, ending};
+use anyhow::{Context as _, anyhow};
 use clap::Args;
 use client::ApiClient;
 use model::api;
-use model::{BackupPlace, LocalVolume, Node, OperationSpec};
+use model::{BackupPlace, LocalVolume, Node, OperationSpec, OperationState};
 use serde_json::Value;
 use std::fs::File;
 use std::io::ErrorKind;
@@ -146,16 +146,17 @@ async fn run(arguments: &Restore) -> anyhow::Result<()> {
         return write_file(&api_client, &request, arguments.output.as_deref()).await;
     }
     let (spec, node) = locate(&api_client, &wanted, (snapshot, copy), &volumes, &nodes).await?;
-    let ended = carry_out(&api_client, &OperationSpec::Restore(spec)).await?;
+    let restored = match carry_out(&api_client, &OperationSpec::Restore(spec)).await {
+        Err(error) if ending(&error) != OperationState::Incomplete => return Err(error),
+        ended => ended.map(drop),
+    };
     println!(
         "{name} is on {}, as it was at {} on {}",
         node.description.hostname, snapshot.time, snapshot.host
     );
-    ensure!(
-        ended.status.error.is_none(),
-        "{name} lacks the files listed above: see bramble backup ls for other backups"
-    );
-    Ok(())
+    restored.with_context(|| {
+        format!("{name} lacks the files listed above (see bramble backup ls for other backups)")
+    })
 }
 
 /// Warns of defects in the chosen backup, and in later backups that were skipped.

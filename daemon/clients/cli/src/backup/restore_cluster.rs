@@ -6,7 +6,7 @@ use super::snapshots;
 use crate::operation::follow_to_success;
 use crate::question::confirm;
 use crate::terminal::show_progress;
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use client::ApiClient;
 use model::api;
 use model::{OperationId, Snapshot};
@@ -61,10 +61,7 @@ pub(super) async fn run(
     let id = fire::begin(api_client, &settings, choice, listing.cluster.as_ref()).await?;
     println!("The managers carry on if this command ends: see bramble operation follow {id}");
     await_restart(api_client, &id).await?;
-    match follow_to_success(api_client, &id).await?.status.error {
-        Some(error) => bail!("{error}: see the list above"),
-        None => Ok(()),
-    }
+    follow_to_success(api_client, &id).await.map(drop)
 }
 
 /// Waits until the board knows the operation.

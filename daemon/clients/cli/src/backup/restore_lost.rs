@@ -2,11 +2,13 @@
 
 use super::lost::{is_undecided, lost, newer_files};
 use super::snapshots;
-use crate::operation::{Cancelled, carry_out};
+use crate::operation::{carry_out, ending};
 use crate::question::confirm;
 use anyhow::{bail, ensure};
 use client::ApiClient;
-use model::{BackupPlace, Node, OperationSpec, ReplicatedVolume, RestoreLost, is_being_filled};
+use model::{
+    BackupPlace, Node, OperationSpec, OperationState, ReplicatedVolume, RestoreLost, is_being_filled,
+};
 use workflows::backup::{Settings, Snapshot, choice};
 use workflows::volume::replicated;
 
@@ -40,7 +42,7 @@ pub(super) async fn run(
     if !is_confirmed {
         confirm("Restore these backups?")?;
     }
-    let mut failed = Vec::new();
+    let (mut failed, mut incomplete) = (Vec::new(), None);
     for (volume, backup) in found {
         let name = volume.spec.name.as_str();
         let spec = RestoreLost {
@@ -52,7 +54,11 @@ pub(super) async fn run(
         };
         match carry_out(api_client, &OperationSpec::RestoreLost(spec)).await {
             Ok(_) => println!("{name} is restored, and its services and containers are starting"),
-            Err(error) if error.is::<Cancelled>() => return Err(error),
+            Err(error) if ending(&error) == OperationState::Cancelled => return Err(error),
+            Err(error) if ending(&error) == OperationState::Incomplete => {
+                eprintln!("{name} is restored without the files listed above");
+                incomplete = Some(error);
+            }
             Err(error) => {
                 eprintln!("{name} was not restored: {error:#}");
                 failed.push(name);
@@ -64,7 +70,7 @@ pub(super) async fn run(
         "run the same command again to retry {}",
         failed.join(", ")
     );
-    Ok(())
+    incomplete.map_or(Ok(()), Err)
 }
 
 /// Finds the last backup of each volume, and prints which backup will be used.

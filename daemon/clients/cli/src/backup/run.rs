@@ -1,9 +1,9 @@
 //! `bramble backup` and `bramble backup check`: they start an operation, and follow it.
 
 use super::{Backup, snapshots};
-use crate::operation::{Cancelled, carry_out};
+use crate::operation::{carry_out, ending};
 use client::ApiClient;
-use model::OperationSpec;
+use model::{OperationSpec, OperationState};
 use workflows::backup::Settings;
 
 /// Saves the volumes that were asked for, at each place.
@@ -15,7 +15,7 @@ pub(super) async fn run(api_client: &ApiClient, backup: &Backup) -> anyhow::Resu
     for settings in Settings::all(api_client).await? {
         match save_to(api_client, &settings, backup).await {
             // A user who cancels a backup wants no other to begin.
-            Err(error) if error.is::<Cancelled>() => return Err(error),
+            Err(error) if ending(&error) == OperationState::Cancelled => return Err(error),
             saved => failures.extend(saved.err()),
         }
     }

@@ -27,7 +27,10 @@ pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
         ["operation", id] => {
             return Some(operation(
                 view,
-                view.state.operations.iter().find(|one| one.id.as_str() == *id)?,
+                view.state
+                    .operations
+                    .iter()
+                    .find(|one| one.has_id(&(*id).into()))?,
             ));
         }
         [] => "day",

@@ -5,6 +5,7 @@ use super::rollout::{CHECK_INTERVAL, Follower, Rollout};
 use super::source::Source;
 use anyhow::{Context as _, bail};
 use client::ApiClient;
+use client::operations::{NotDone, Polled, Watch, retry};
 use model::api;
 use model::{
     BundlePlaces, Node, NodeId, Operation, OperationId, OperationSpec, OperationState, UpdateSystem,
@@ -13,7 +14,7 @@ use spec::rollout::ClusterNode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 /// The operation that is installing this version.
 ///
@@ -52,7 +53,11 @@ pub(super) async fn start(
     }
     let (id, minutes) = (OperationId::generate(&mut rand::rng()), rollout.minutes);
     let spec = OperationSpec::UpdateSystem(UpdateSystem { bundle, minutes });
-    let started = api_client.call(api::start_operation(id.as_str(), &spec)).await;
+    let started = retry(
+        || api_client.call(api::start_operation(id.as_str(), &spec)),
+        |error| follower.note(&format!("waiting for the cluster: {error}")),
+    )
+    .await;
     started.context("the update was not started").map(|_| id)
 }
 
@@ -107,36 +112,26 @@ pub(super) async fn follow(
     patience: Duration,
     follower: &mut dyn Follower,
 ) -> anyhow::Result<()> {
-    let mut answered = Instant::now();
+    let mut watch = Watch::new(api_client, id.as_str()).with_patience(patience);
     loop {
-        let look = async {
-            anyhow::Ok((
-                api_client.call(api::operation(id.as_str())).await?,
-                api_client.get::<Vec<Node>>("/nodes").await?,
-            ))
-        };
-        match look.await {
-            Ok((operation, nodes)) => {
-                answered = Instant::now();
-                let (boards, note) = boards_of(&operation, &nodes).unwrap_or_default();
-                follower.boards(&boards);
-                note.inspect(|note| follower.note(note));
-                match (operation.status.state, operation.status.error) {
-                    (OperationState::Done, _) => return Ok(()),
-                    (state, error) if state.has_ended() => {
-                        bail!(error.unwrap_or_else(|| "the update was cancelled".to_owned()))
+        match watch.poll().await? {
+            Polled::Current(operation) => {
+                if let Ok(nodes) = api_client.get::<Vec<Node>>("/nodes").await {
+                    let (boards, note) = boards_of(&operation, &nodes).unwrap_or_default();
+                    follower.boards(&boards);
+                    note.inspect(|note| follower.note(note));
+                }
+                match operation.status.reported_state() {
+                    OperationState::Done => return Ok(()),
+                    state if state.has_ended() => {
+                        let error = operation.status.error.as_deref();
+                        let message = error.unwrap_or("the update was cancelled").to_owned();
+                        return Err(NotDone { state, message }.into());
                     }
                     _ => {}
                 }
             }
-            Err(error) if answered.elapsed() < patience => {
-                follower.note(&format!("waiting for the cluster: {error:#}"))
-            }
-            Err(error) => {
-                return Err(error.context(format!(
-                    "no manager is responding: see bramble operation follow {id} later"
-                )));
-            }
+            Polled::Outage(error) => follower.note(&format!("waiting for the cluster: {error}")),
         }
         sleep(CHECK_INTERVAL).await;
     }
