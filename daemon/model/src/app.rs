@@ -40,6 +40,26 @@ pub struct App {
     pub unfinished_restore: Option<crate::RestoreApp>,
 }
 
+impl App {
+    /// The ways out of an unfinished restore.
+    pub fn restore_advice(&self) -> String {
+        format!(
+            "\"bramble restore --app {0}\" repeats the restore, \"bramble app start {0} --mixed\" starts the app on its volumes as they are",
+            self.name
+        )
+    }
+
+    /// The reason why the app can't start, with advice; none without an unfinished restore.
+    pub fn start_refusal(&self) -> Option<String> {
+        self.unfinished_restore.as_ref()?;
+        Some(format!(
+            "{} is half restored, and does not start: {}",
+            self.name,
+            self.restore_advice()
+        ))
+    }
+}
+
 /// The owner's wishes for an app.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

@@ -27,6 +27,10 @@ pub async fn status(api: &ApiClient, name: &str) -> Result<Option<AppStatus>, Er
 /// # Errors
 /// The API's error.
 pub async fn set_running(api: &ApiClient, app: &AppStatus, is_running: bool) -> Result<(), Error> {
+    // The leader refuses too, but is not asked about standalone containers.
+    if let Some(refusal) = app.app.start_refusal().filter(|_| is_running) {
+        return Err(Error::Conflict(refusal));
+    }
     let verb = if is_running { AppWish::Start } else { AppWish::Stop }.as_str();
     if !app.services.is_empty() || app.containers.is_empty() {
         let call = if is_running {

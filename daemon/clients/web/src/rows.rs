@@ -7,8 +7,8 @@ use crate::failure::{self, Remedy};
 use crate::order;
 use model::https::RouteStatus;
 use model::{
-    Node, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, Task, TaskState, Timestamp,
-    UpdateState,
+    ConditionKind, Node, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, Task, TaskState,
+    Timestamp, UpdateState,
 };
 use spec::{LabelOptions, ServicePage};
 use std::collections::BTreeSet;
@@ -84,7 +84,9 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
     let mut notes: Vec<String> = update.into_iter().map(|(_, text)| text).collect();
     let (mut remedy, mut download) = (None, None);
     if level == Level::Warm {
-        if let Some((cause, step)) = last_failure(&tasks, now) {
+        if running.is_empty() && is_half_restored(state, service) {
+            (level, text) = (Level::Bad, "half restored".to_owned());
+        } else if let Some((cause, step)) = last_failure(&tasks, now) {
             (level, remedy) = (Level::Bad, Some(step));
             notes.push(cause);
         } else if let Some(wait) = tasks.iter().find_map(|task| failure::wait(task)) {
@@ -123,6 +125,11 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
         download,
         remedy,
     }
+}
+
+fn is_half_restored(state: &ClusterState, service: &Service) -> bool {
+    let mut conditions = state.conditions.iter();
+    conditions.any(|one| one.kind == ConditionKind::RestoreUnfinished && one.subject.name == service.app())
 }
 
 /// The cause of the newest recent failure, with the time of the next try. `tasks`: the oldest first.

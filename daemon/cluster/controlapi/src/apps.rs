@@ -1,23 +1,30 @@
-//! An owner's wishes for an app, the warning about its failed update, and the backups that this warning protects. `plan` does the rest.
+//! An owner's wishes for an app, the warning about its failed update, and the backups that must not be pruned. `plan` does the rest.
 
 use model::errdefs::Error;
-use model::{App, AppSnapshot, AppWish, Meta, ServiceId, Timestamp};
+use model::{App, AppSnapshot, AppWish, Meta, OperationSpec, ServiceId, Timestamp};
 use state::{Format, Transaction, View};
 
 /// Changes the spec of an app that has services. A no-op if the spec has that wish.
 ///
 /// # Errors
-/// [`Error`] if the app has no services, or a manager could not read the object.
+/// [`Error`] if the app has no services, is to start while it is half restored, or a manager could not read the object.
 pub fn wish(view: &View, name: &str, wish: AppWish, now: Timestamp) -> Result<Transaction, Error> {
-    if !view
-        .services()
-        .any(|service| service.standalone.is_none() && service.app() == name)
+    let old = view.app(name);
+    let refusal = old.and_then(|app| app.start_refusal());
+    // A project of `docker compose` has no services, but can be half restored.
+    let ends_restore = wish == AppWish::StartMixed && refusal.is_some();
+    if let Some(refusal) = refusal.filter(|_| wish == AppWish::Start) {
+        return Err(Error::Conflict(refusal));
+    }
+    if !ends_restore
+        && !view
+            .services()
+            .any(|service| service.standalone.is_none() && service.app() == name)
     {
         return Err(Error::NotFound(format!(
             "app {name} has no services: see bramble app ls"
         )));
     }
-    let old = view.app(name);
     let mut app = old.map_or_else(
         || App {
             name: name.to_owned(),
@@ -30,10 +37,11 @@ pub fn wish(view: &View, name: &str, wish: AppWish, now: Timestamp) -> Result<Tr
     match wish {
         AppWish::Stop => app.spec.is_stopped = true,
         AppWish::Start => app.spec.is_stopped = false,
+        AppWish::StartMixed => (app.spec.is_stopped, app.unfinished_restore) = (false, None),
         AppWish::Unprotect => app.spec.is_protected = false,
     }
     let mut transaction = Transaction::new();
-    if app.spec != before {
+    if app.spec != before || ends_restore {
         crate::releases::all_read(view, Format::Apps, "stopped apps")?;
         app.meta.updated_at = now;
         match old {
@@ -63,14 +71,85 @@ pub fn dismiss(view: &View, id: &ServiceId, now: Timestamp) -> Result<Transactio
     Ok(transaction)
 }
 
-/// The ids of the snapshots that must not be pruned: those of updates that are under way, or have failed.
+/// The ids of the snapshots that must not be pruned: those of open or failed updates, and of open or unfinished restores.
 pub fn protected_snapshots(view: &View) -> Vec<String> {
     let failures = view
         .services()
         .filter_map(|one| one.updates.as_ref()?.failure.as_ref());
-    let open = view.operations().filter(|one| !one.status.state.has_ended());
-    let of_open = open.filter_map(|one| one.status.app.as_ref());
-    let all = failures.flat_map(|failure| &failure.snapshots);
-    let all = all.chain(of_open.flat_map(|progress| &progress.snapshots));
-    all.map(|one: &AppSnapshot| one.snapshot.clone()).collect()
+    let unfinished = view.apps().filter_map(|app| app.unfinished_restore.as_ref());
+    let mut all: Vec<String> = failures.flat_map(|failure| ids(&failure.snapshots)).collect();
+    all.extend(unfinished.flat_map(|restore| ids(&restore.snapshots)));
+    for operation in view.operations().filter(|one| !one.status.state.has_ended()) {
+        let status = &operation.status;
+        all.extend(restored_by(&operation.spec));
+        all.extend(status.app.iter().flat_map(|progress| ids(&progress.snapshots)));
+        let lost = status.recovery.iter().flat_map(|recovery| &recovery.volumes);
+        all.extend(lost.map(|volume| volume.backup.snapshot.clone()));
+        let rehearsed = status.rehearsal.iter().flat_map(|progress| &progress.volumes);
+        all.extend(rehearsed.map(|(_, backup)| backup.snapshot.clone()));
+    }
+    all
+}
+
+fn ids(snapshots: &[AppSnapshot]) -> Vec<String> {
+    snapshots.iter().map(|one| one.snapshot.clone()).collect()
+}
+
+fn restored_by(spec: &OperationSpec) -> Vec<String> {
+    match spec {
+        OperationSpec::Restore(spec) => vec![spec.snapshot.clone()],
+        OperationSpec::RestoreLost(spec) => vec![spec.snapshot.clone()],
+        OperationSpec::RestoreApp(spec) => ids(&spec.snapshots),
+        OperationSpec::RecoverApp(spec) => spec.snapshots.clone(),
+        _ => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{Operation, OperationState, Restore, RestoreApp};
+
+    const NOW: Timestamp = Timestamp::UNIX_EPOCH;
+
+    #[test]
+    fn a_half_restored_app_keeps_its_snapshots_and_starts_only_as_mixed() {
+        let snapshot = AppSnapshot {
+            volume: "db".to_owned(),
+            node: "n1".into(),
+            snapshot: "s1".to_owned(),
+            time: NOW,
+        };
+        let app = App {
+            name: "shop".to_owned(),
+            unfinished_restore: Some(RestoreApp {
+                snapshots: vec![snapshot],
+                ..RestoreApp::default()
+            }),
+            ..App::default()
+        };
+        let view = View::default().apply(1, Transaction::new().create(app)).unwrap();
+        assert_eq!(protected_snapshots(&view), ["s1"]);
+        let refusal = wish(&view, "shop", AppWish::Start, NOW).unwrap_err();
+        assert!(
+            refusal.to_string().contains("bramble restore --app shop"),
+            "{refusal}"
+        );
+        let started = wish(&view, "shop", AppWish::StartMixed, NOW).unwrap();
+        let view = view.apply(2, &started).unwrap();
+        assert!(view.app("shop").unwrap().unfinished_restore.is_none());
+    }
+
+    #[test]
+    fn a_restore_protects_its_snapshot_until_it_ends() {
+        for (state, count) in [(OperationState::Running, 1), (OperationState::Failed, 0)] {
+            let spec = OperationSpec::Restore(Restore::default());
+            let mut operation = Operation::new("o1".into(), spec, String::new(), NOW);
+            operation.status.state = state;
+            let view = View::default()
+                .apply(1, Transaction::new().create(operation))
+                .unwrap();
+            assert_eq!(protected_snapshots(&view).len(), count);
+        }
+    }
 }

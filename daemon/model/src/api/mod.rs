@@ -83,6 +83,8 @@ routes! {
     View GET "/bramble/applications" apps(; name: Option<&str>) -> Vec<AppStatus>;
     /// Starts an app that is stopped.
     Deploy PUT "/bramble/applications/{name}/start" start_app(name) -> ();
+    /// Gives up an app's unfinished restore, and starts the app on its volumes as they are.
+    Admin PUT "/bramble/applications/{name}/start-mixed" start_mixed_app(name) -> ();
     /// Stops an app's services.
     Deploy PUT "/bramble/applications/{name}/stop" stop_app(name) -> ();
     /// Ends the warnings about an app's protection.

@@ -151,6 +151,8 @@ kinds! {
     AppCheckFailed = "app-check-failed", Warning;
     /// The service's tag has a newer image.
     AppUpdateAvailable = "app-update-available", Hint;
+    /// A restore of the app ended halfway, so its volumes may be of two moments.
+    RestoreUnfinished = "restore-unfinished", Critical;
     /// The app is to survive the loss of a board, and would not.
     AppUnprotected = "app-unprotected", Warning;
     /// No board that is up has a complete copy of the replicated volume.

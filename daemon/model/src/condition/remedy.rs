@@ -42,6 +42,8 @@ pub enum RemedyAction {
     InstallImage,
     /// Restores the data from before a failed update, or keeps the present data.
     SettleUpdate,
+    /// Repeats the unfinished restore of the app that the target names.
+    RepeatRestore,
     /// Replicates the app's volumes.
     ProtectApp,
     /// Chooses among the volume's copies.

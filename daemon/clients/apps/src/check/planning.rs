@@ -50,6 +50,15 @@ impl Check {
             &self.wanted,
             &self.cluster,
         ));
+        if let Some(refusal) = self
+            .cluster
+            .status
+            .as_ref()
+            .and_then(|status| status.app.start_refusal())
+        {
+            self.problems
+                .push(Problem::new(Severity::Warning, None, format!("{refusal}.")));
+        }
         if self.is_stopped() {
             let text = format!("{app} is stopped, and stays so until you start it.");
             self.problems.push(Problem::new(Severity::Note, None, text));

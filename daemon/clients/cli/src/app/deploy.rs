@@ -147,6 +147,12 @@ pub(super) async fn wait_until_running(api: &ApiClient, name: &str) -> anyhow::R
     let (mut told, mut stable) = (BTreeMap::new(), 0);
     loop {
         let waiting = patiently(|| apps::waiting(api, name)).await?;
+        if !waiting.is_empty()
+            && let Some(status) = patiently(|| apps::status(api, name)).await?
+            && let Some(refusal) = status.app.start_refusal()
+        {
+            bail!("{refusal}");
+        }
         if let Some(failed) = waiting.iter().find(|one| one.has_failed) {
             let (service, reason) = (&failed.service, &failed.reason);
             bail!(

@@ -79,6 +79,7 @@ pub(super) fn all(apps: &[App]) -> Vec<String> {
         let status = app.status.as_ref().filter(|_| !app.members.is_empty());
         let running = match status {
             _ if app.members.is_empty() => "removed".to_owned(),
+            Some(status) if status.app.unfinished_restore.is_some() => "half restored".to_owned(),
             Some(status) if status.app.spec.is_stopped => "stopped".to_owned(),
             _ => format!("{running}/{desired}"),
         };
@@ -179,6 +180,7 @@ fn data(status: &AppStatus) -> Vec<String> {
         ));
     }
     let name = &status.app.name;
+    lines.extend(status.app.start_refusal());
     lines.extend(
         status
             .app

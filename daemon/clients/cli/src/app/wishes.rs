@@ -26,6 +26,9 @@ pub enum Command {
         /// The app.
         #[arg(value_parser = name)]
         app: String,
+        /// After a restore that ended halfway: start on volumes that may be of different moments.
+        #[arg(long)]
+        mixed: bool,
     },
     /// Move an app with its volumes to a board or disk.
     #[command(after_help = EXAMPLES)]
@@ -79,7 +82,10 @@ fn size(text: &str) -> Result<(String, String), String> {
 pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()> {
     match command {
         Command::Stop { app } => stop(api, &app).await,
-        Command::Start { app } => {
+        Command::Start { app, mixed } => {
+            if mixed && status(api, &app).await?.app.unfinished_restore.is_some() {
+                api.call(model::api::start_mixed_app(&app)).await?;
+            }
             apps::set_running(api, &status(api, &app).await?, true).await?;
             Box::pin(wait_until_running(api, &app)).await
         }

@@ -12,6 +12,10 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     let is_running = match form.act() {
         "start" => true,
         "stop" => false,
+        "start-mixed" => {
+            api.call(model::api::start_mixed_app(name)).await?;
+            true
+        }
         "check-updates" => return Ok(Box::pin(check_updates(context, name)).await?),
         _ => {
             let started = operation::start(context, operation_of(form)?).await;

@@ -56,6 +56,7 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
             );
             OperationSpec::RestoreApp(Box::pin(planned).await.map_err(of_workflow)?.0)
         }
+        "repeat-restore" => Box::pin(repeated_restore(client, form.required("app")?)).await?,
         "restore-lost" => {
             let planned = restore::plan_lost(client, form.required("volume")?, form.required("snapshot")?);
             OperationSpec::RestoreLost(planned.await.map_err(of_workflow)?)
@@ -64,6 +65,16 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         _ => return Err(form.unknown().into()),
     };
     Ok(operation::start(context, spec).await?)
+}
+
+async fn repeated_restore(client: &ApiClient, app: &str) -> Result<OperationSpec, Refusal> {
+    // The button of a stale page must not discard the data of an app that runs again.
+    let status = apps::status(client, app).await?;
+    if status.is_none_or(|status| status.app.unfinished_restore.is_none()) {
+        return Err(Error::Conflict(format!("{app} has no unfinished restore.")).into());
+    }
+    let planned = Box::pin(restore::plan_app(client, app, None, BackupPlace::First)).await;
+    Ok(OperationSpec::RestoreApp(planned.map_err(of_workflow)?.0))
 }
 
 /// Starts a backup for each place, and shows the first.

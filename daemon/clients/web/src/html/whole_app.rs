@@ -11,6 +11,8 @@ use model::api;
 use model::{AppStatus, AppVolume, CARD, DiskState, Node, NodeState};
 
 const TO: &str = "/act/app";
+const MIXED: &str =
+    "Some volumes may have the data of the backup, and others newer data. The app may fail on that mixture.";
 
 /// Empty while the leader runs an earlier release.
 pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
@@ -26,13 +28,22 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
             @if !status.volumes.is_empty() { dl.facts { @for volume in &status.volumes { (fact(&volume.name, &place(view, volume))) } } }
             @if status.volumes.iter().any(|volume| volume.last_backup.is_some()) { (proof(view, &status)) }
             @if view.is_admin() && !is_whole { (recovery(view, &status, "continue-app")) }
-            @if view.may_deploy() { (run_buttons(target, &status)) }
+            @if status.app.unfinished_restore.is_none() {
+                @if view.may_deploy() { (run_buttons(target, &status)) }
+            } @else if view.is_admin() {
+                (repeat_restore(app.name, "repeat-restore"))
+                (target.confirm("start-mixed", MIXED, ("start-mixed", "Start anyway")))
+            }
             @if view.is_admin() && is_whole {
                 @if !status.volumes.is_empty() || status.app.board.is_some() { (moving(view, target)) }
                 @if !status.risks.is_empty() && status.containers.is_empty() { (protection(target, &status)) }
             }
         }
     }
+}
+
+pub(super) fn repeat_restore(app: &str, id: &str) -> Markup {
+    Target(super::backups::TO, &[("app", app)]).buttons(id, &[("repeat-restore", "Repeat the restore")])
 }
 
 fn proof(view: &View<'_>, status: &AppStatus) -> Markup {

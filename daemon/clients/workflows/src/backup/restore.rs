@@ -131,8 +131,8 @@ pub async fn locate<'a>(
     Ok((spec, node))
 }
 
-/// The restore of all volumes of an app to one moment: that of the snapshot with this ID, or else the last complete one. Returns one of
-/// the snapshots too.
+/// The restore of all volumes of an app to one moment: that of the snapshot with this ID, or else that of its unfinished
+/// restore, or else the last complete one. Returns one of the snapshots too.
 ///
 /// # Errors
 /// If the app has no such backup, or has lost a board.
@@ -151,6 +151,24 @@ pub async fn plan_app(
         app.lost_boards.is_empty(),
         "{name} has lost a board: bramble app continue {name} BOARD restores it on another"
     );
+    let members = [app.services.as_slice(), app.container_services.as_slice()].concat();
+    let service = members
+        .first()
+        .cloned()
+        .with_context(|| format!("{name} was removed: deploy it first"))?;
+    // Asking for the second place is a choice of another backup, unless the restore was from there.
+    if let Some(unfinished) = &app.app.unfinished_restore
+        && snapshot.is_none()
+        && (place.is_first() || place == unfinished.place)
+    {
+        let mut spec = unfinished.clone();
+        // The app may have been deployed anew.
+        if !members.contains(&spec.service) {
+            spec.service = service;
+        }
+        let saved = Box::pin(first_snapshot(api_client, &spec)).await?;
+        return Ok((spec, saved));
+    }
     let listing = snapshots::list(api_client, &Settings::of(api_client, place).await?).await?;
     let all = snapshot.map_or_else(|| listing.candidates(), |_| listing.snapshots.clone());
     let mut usable: Vec<&Snapshot> = all.iter().collect();
@@ -183,18 +201,27 @@ pub async fn plan_app(
         time: snapshot.timestamp(),
     };
     let spec = RestoreApp {
-        service: app
-            .services
-            .first()
-            .or(app.container_services.first())
-            .cloned()
-            .with_context(|| format!("{name} was removed: deploy it first"))?,
+        service,
         digest: String::new(),
         snapshots: saved.zip(&found).map(on_board).collect(),
         volumes,
         place,
     };
     Ok((spec, found.first().map(|one| (*one).clone()).unwrap_or_default()))
+}
+
+async fn first_snapshot(api_client: &ApiClient, spec: &RestoreApp) -> anyhow::Result<Snapshot> {
+    let listing = snapshots::list(api_client, &Settings::of(api_client, spec.place).await?).await?;
+    let find = |wanted: &AppSnapshot| {
+        listing
+            .snapshots
+            .iter()
+            .find(|one| one.id.starts_with(&wanted.snapshot))
+            .cloned()
+    };
+    spec.snapshots.first().and_then(find).context(
+        "the backup of the unfinished restore is gone: see bramble backup ls, and choose another with --snapshot ID",
+    )
 }
 
 /// The restore of a replicated volume whose copies are all lost.

@@ -1,11 +1,48 @@
 //! Conditions of whole apps.
 
 use crate::ClusterView;
-use model::{App, AppStatus, Condition, ConditionKind, Subject, SubjectKind};
+use model::{App, AppStatus, Condition, ConditionKind, OperationSpec, Subject, SubjectKind};
 
 pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
     let failed = cluster.view.apps().filter_map(|app| failed_rehearsal(app));
-    failed.chain(at_risk(cluster)).collect()
+    let unfinished = cluster
+        .view
+        .apps()
+        .filter_map(|app| unfinished_restore(cluster, app));
+    failed.chain(unfinished).chain(at_risk(cluster)).collect()
+}
+
+fn unfinished_restore(cluster: &ClusterView, app: &App) -> Option<Condition> {
+    let (name, volumes) = (&app.name, &app.unfinished_restore.as_ref()?.volumes);
+    // A removed app can't be restored until it is deployed again.
+    if !cluster
+        .view
+        .services()
+        .any(|service| service.app() == name.as_str())
+    {
+        return None;
+    }
+    let message = format!(
+        "its restore ended halfway, so it does not start: {} may be of different moments",
+        model::first_names(volumes)
+    );
+    let condition = Condition::new(ConditionKind::RestoreUnfinished, message).about(Subject::new(
+        SubjectKind::App,
+        name,
+        "",
+    ));
+    let is_repeated = cluster.view.operations().any(|one| {
+        one.status.state == model::OperationState::Running
+            && matches!(&one.spec, OperationSpec::RestoreApp(spec) if volumes.iter().all(|volume| spec.volumes.contains(volume)))
+    });
+    Some(match is_repeated {
+        true => condition
+            .advise("wait for the restore that is under way")
+            .passing(),
+        false => condition
+            .advise(app.restore_advice())
+            .offer(model::RemedyAction::RepeatRestore, name),
+    })
 }
 
 fn failed_rehearsal(app: &App) -> Option<Condition> {

@@ -15,7 +15,12 @@ use model::{AppStatus, AppWish};
 /// The routes; only the leader answers them.
 pub(crate) fn routes() -> Router<ApiState> {
     let mut routes = Router::new().route("/bramble/applications", get(list));
-    for wish in [AppWish::Stop, AppWish::Start, AppWish::Unprotect] {
+    for wish in [
+        AppWish::Stop,
+        AppWish::Start,
+        AppWish::StartMixed,
+        AppWish::Unprotect,
+    ] {
         let path = format!("/bramble/applications/{{name}}/{}", wish.as_str());
         routes = routes.route(
             &path,
