@@ -57,7 +57,7 @@ pub use names::suggest_name;
 pub use plan::{Action, Kind, Step};
 pub use problem::{Field, Problem, Severity};
 pub use progress::{Waiting, waiting};
-pub use remove::{forget, remove};
+pub use remove::{Removal, forget, remove, start_removal};
 pub use secrets::is_secret_name;
 pub use source::{Content, File, MAX_SOURCE, Source, Value};
 pub use status::{set_running, status};

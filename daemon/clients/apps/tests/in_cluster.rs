@@ -4,11 +4,12 @@
 use bramble_apps::{self as apps, Check, Loader, Severity, Source, ready};
 use client::ApiClient;
 use http::{Method, Uri};
+use model::{Node, Protocol};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-/// A cluster that lists these objects, and records deletions. `tests/e2e` has real ones.
+/// A cluster that lists these objects, and records deletions and the starts of removals. `tests/e2e` has real ones.
 #[derive(Default)]
 struct Cluster {
     lists: BTreeMap<&'static str, Value>,
@@ -21,6 +22,10 @@ impl Cluster {
         let answer = async move |method: Method, uri: Uri| {
             let (route, query) = (uri.path(), uri.query().unwrap_or_default());
             let mut deleted = deleted.lock().unwrap();
+            if route.ends_with("/remove") {
+                deleted.push(uri.to_string());
+                return String::new();
+            }
             deleted.extend((method == Method::DELETE).then(|| uri.to_string()));
             let is_gone = deleted.iter().any(|path| path.starts_with(route));
             let is_filtered = route == "/configs" && !query.contains(apps::APP_LABEL);
@@ -164,9 +169,24 @@ async fn secrets_stay_as_long_as_data_may_need_them() {
         (json!([]), false),
         (service("a", &memory), true),
     ] {
-        let cluster = Cluster::default()
-            .with("/services", services.clone())
-            .with("/configs", json!([{ "ID": "version" }]));
+        let beside = |other: Protocol| {
+            let nodes = [Protocol::CURRENT, other].map(|protocol| {
+                let mut node = Node::default();
+                node.description.protocol = Some(protocol);
+                node
+            });
+            Cluster::default()
+                .with("/nodes", json!(nodes))
+                .with("/services", services.clone())
+                .with("/configs", json!([{ "ID": "version" }]))
+        };
+        let cluster = beside(Protocol::CURRENT);
+        apps::start_removal(&cluster.client(), "a", false).await.unwrap();
+        let asked = cluster.deleted.lock().unwrap().join(" ");
+        assert!(asked.starts_with("/bramble/applications/a/remove?"), "{asked}");
+        assert_eq!(asked.ends_with("forget=1"), is_forgotten, "{asked}");
+
+        let cluster = beside(Protocol::V3);
         apps::remove(&cluster.client(), "a").await.unwrap();
         let deleted = cluster.deleted.lock().unwrap();
         assert_eq!(

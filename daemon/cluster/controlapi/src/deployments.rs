@@ -98,6 +98,13 @@ pub(crate) fn decide(
     if view.configs().any(|config| config.spec.name == version.name) {
         return Err(outdated().into());
     }
+    if let Some(app) = version
+        .labels
+        .as_ref()
+        .and_then(|labels| labels.get(model::APP_LABEL))
+    {
+        crate::app_removal::check_not_under_way(view, app)?;
+    }
     let mut staged = Staged {
         view: view.clone(),
         transaction: Transaction::new(),
@@ -219,6 +226,23 @@ mod tests {
         );
         let refusal = deploy(&view, second(&view, [83, 83])).unwrap_err();
         assert_eq!(refusal.service.as_deref(), Some("b"));
+    }
+
+    #[test]
+    fn an_app_is_not_deployed_during_its_removal() {
+        let spec = model::OperationSpec::RemoveApp(model::RemoveApp {
+            app: "shop".to_owned(),
+            forget: false,
+        });
+        let removal = model::Operation::new("o1".into(), spec, String::new(), Timestamp::UNIX_EPOCH);
+        let view = View::default()
+            .apply(1, Transaction::new().create(removal))
+            .unwrap();
+        for (app, is_accepted) in [("shop", false), ("blog", true)] {
+            let mut deployment = first();
+            deployment.version.1.labels = Some([(model::APP_LABEL.to_owned(), app.to_owned())].into());
+            assert_eq!(deploy(&view, deployment).is_ok(), is_accepted, "{app}");
+        }
     }
 
     #[test]

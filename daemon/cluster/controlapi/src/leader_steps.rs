@@ -19,6 +19,7 @@ pub fn requests(
     Ok(match action {
         Action::CreateReplicated(id, spec) => vec![Request::CreateVolume(id.clone(), spec.clone())],
         Action::RemoveReplicated(id) => vec![Request::RemoveVolume(id.clone())],
+        Action::RemoveApp(spec) => crate::app_removal::requests(view, spec),
         Action::RemoveNodes(ids) => {
             let down = ids
                 .iter()

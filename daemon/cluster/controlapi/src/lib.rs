@@ -10,6 +10,7 @@
 //! routes                                                     the owners of host names
 //! deployments                                                a version of an app, as one transaction
 //! apps                                                       stopping and starting an app; its failed updates
+//! app_removal                                                the objects that go with an app
 //! volumes                                                    replicated volumes
 //! standalone                                                 docker run, rename, network connect …
 //! access, authority                                          client certificates; the nodes' certificate authority
@@ -28,6 +29,7 @@
 pub mod access;
 pub mod adoption;
 pub mod alerts;
+pub mod app_removal;
 pub mod apps;
 pub mod authority;
 pub mod backup_places;

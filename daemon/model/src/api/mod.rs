@@ -87,6 +87,8 @@ routes! {
     Admin PUT "/bramble/applications/{name}/start-mixed" start_mixed_app(name) -> ();
     /// Stops an app's services.
     Deploy PUT "/bramble/applications/{name}/stop" stop_app(name) -> ();
+    /// Starts the operation that removes an app, under the ID `operation`. An app with standalone containers needs the role admin.
+    Deploy PUT "/bramble/applications/{name}/remove" remove_app(name; operation: &str, forget: bool) -> ();
     /// Ends the warnings about an app's protection.
     Admin PUT "/bramble/applications/{name}/unprotect" unprotect_app(name) -> ();
     /// Reviews a version of an app, and changes nothing.

@@ -4,6 +4,7 @@ use super::deploy::{self, Author, How};
 use super::folder::Project;
 use super::install::Install;
 use super::{EXAMPLES, report};
+use crate::operation::follow_to_success;
 use crate::question::confirm;
 use anyhow::{Context as _, ensure};
 use apps::{Version, ready};
@@ -159,9 +160,9 @@ async fn remove(api: &ApiClient, name: &str, forget: bool, is_confirmed: bool) -
         };
         confirm(&format!("Stop and remove {name}{also}? Its volumes stay."))?;
     }
-    let volumes = apps::remove(api, name).await?;
-    if forget {
-        apps::forget(api, name).await?;
+    let apps::Removal { operation, volumes } = Box::pin(apps::start_removal(api, name, forget)).await?;
+    if let Some(id) = &operation {
+        follow_to_success(api, id).await?;
     }
     println!("Removed {name}.");
     if !volumes.is_empty() {

@@ -2,19 +2,25 @@
 //!
 //! Moves, protection and recovery are operations: [`model::MoveApp`], [`model::ProtectApp`] and [`model::RecoverApp`].
 
+use crate::Error;
 use crate::roles::Client;
 use crate::state::ApiState;
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, put};
-use controlapi::Request;
+use controlapi::{Request, app_removal};
 use httpd::{HttpError, JsonList, Query};
-use model::{AppStatus, AppWish};
+use model::{AccessRole, AppStatus, AppWish, OperationSpec, RemoveApp};
+
+/// The longest name of an app to remove, in bytes. The operation stores the name, even if there is no such app.
+const MAX_NAME: usize = 255;
 
 /// The routes; only the leader answers them.
 pub(crate) fn routes() -> Router<ApiState> {
-    let mut routes = Router::new().route("/bramble/applications", get(list));
+    let mut routes = Router::new()
+        .route("/bramble/applications", get(list))
+        .route("/bramble/applications/{name}/remove", put(remove));
     for wish in [
         AppWish::Stop,
         AppWish::Start,
@@ -54,5 +60,33 @@ async fn change(
         client.may_run(&service.spec, &nodes)?;
     }
     state.submit_to_swarm(Request::ChangeApp(name, wish)).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// The only operation that the role deploy may start, as that role may delete each of a stack's objects.
+async fn remove(
+    State(state): State<ApiState>,
+    client: Client,
+    Path(app): Path<String>,
+    query: Query,
+) -> Result<StatusCode, HttpError> {
+    if app.len() > MAX_NAME || app.contains(char::is_control) {
+        return Err(Error::invalid("invalid name of an app: see bramble app ls").into());
+    }
+    let services = state.backend.view().await?.services();
+    let has_containers = services
+        .iter()
+        .any(|service| service.standalone.is_some() && app_removal::is_member(service, &app));
+    if has_containers && client.role < AccessRole::Admin {
+        return Err(Error::Forbidden(format!(
+            "access denied: {app} has standalone containers. Removing them needs the role admin, and you have the role {}",
+            client.role
+        ))
+        .into());
+    }
+    let forget = query.flag("forget");
+    let spec = Box::new(OperationSpec::RemoveApp(RemoveApp { app, forget }));
+    let request = Request::CreateOperation(query.text_or_empty("operation").into(), spec);
+    state.submit_to_swarm(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }
