@@ -140,6 +140,19 @@ pub(crate) fn with_layer(
     )
 }
 
+/// Has the tag `alpine:TAG` of a lab's registry name an image with this command.
+///
+/// # Errors
+/// When the registry does not take the image.
+pub fn release_alpine(lab: &crate::Lab, tag: &str, command: &[&str]) -> Result<()> {
+    let alpine = make()?
+        .into_iter()
+        .find(|image| image.repository == "library/alpine");
+    let (mut release, _) = with_command(&alpine.context("the lab has no image alpine")?, command)?;
+    tag.clone_into(&mut release.tag);
+    crate::registry::add_release(lab.name(), &release)
+}
+
 /// The next release of an image: the same layers and tag, with another command. Returns it with the digest that the tag then has.
 pub(crate) fn with_command(image: &Image, command: &[&str]) -> Result<(Image, String)> {
     let mut config: Value = serde_json::from_slice(&fs::read(blob(&image.config))?)?;

@@ -14,6 +14,7 @@ mod operator;
 mod outcome;
 mod random;
 mod results;
+mod slow_work;
 mod watch;
 
 use std::{fs, time::Duration};
@@ -46,6 +47,8 @@ const ROUND: Duration = Duration::from_secs(150);
 const ROUNDS: u32 = 8;
 /// The operator starts a command before every so many faults.
 const FAULTS_PER_COMMAND: u64 = 2;
+/// A run of so many minutes has enough operations to judge how they end.
+const LONG_RUN: f64 = 10.0;
 /// In kB. A board with 1 GB has no room for a daemon that takes more.
 const MOST_MEMORY: u64 = 300_000;
 
@@ -140,7 +143,7 @@ impl Chaos {
 
     /// Has faults come and go under load, then checks what was promised.
     fn live(&self, lab: &Lab, kinds: &[Kind]) -> Result<()> {
-        let mut operator = Operator::begin(lab, self.seed)?;
+        let mut operator = Operator::begin(lab, self.seed, self.minutes >= LONG_RUN)?;
         let (health, since) = (Health::default(), Stopwatch::now());
         let losses = Losses::start(lab, since)?;
         let watch = Watch::start(lab.name(), self.boards, &health, since);
@@ -183,6 +186,7 @@ impl Chaos {
         operator.check(&journals)?;
         nothing_left(lab)?;
         within_limits(lab, &outcome, &seen)?;
+        operator.check_endings()?;
         println!("all that was acknowledged is there, and nothing else");
         Ok(())
     }
@@ -213,7 +217,7 @@ impl Chaos {
                         && let Some(line) = operator.act(&now.well())?
                     {
                         println!("[{:6.1} s]       {line}", since.seconds());
-                        operator.give_head_start();
+                        operator.give_head_start()?;
                     }
                     println!(
                         "[{:6.1} s] {step:4}  board-{} {}, {:.0} s   ({} requests acknowledged)",
@@ -225,6 +229,7 @@ impl Chaos {
                     );
                     next = since.elapsed() + event.next;
                     *outcome.faults.entry(event.kind).or_default() += 1;
+                    operator.note_fault()?;
                     now.begin(event, since)?;
                     step += 1;
                 }
@@ -335,6 +340,7 @@ fn nothing_left(lab: &Lab) -> Result<()> {
         notes::end(lab);
         journals::end(lab);
         held::end(lab);
+        slow_work::end(lab);
         let left: Vec<String> = lab.boards().iter().flat_map(containers).collect();
         if !left.is_empty() {
             bail!("containers are left over:\n  {}", left.join("\n  "));

@@ -11,11 +11,14 @@ use lab::{
 use super::{
     journals::{JOURNALS, Journal},
     results::Results,
+    slow_work::{self, APP},
 };
 use crate::verbs::random::{below, draw};
 
 /// For one backup of all volumes that a long run collects.
 const BACKUP_TIME: Duration = Duration::from_secs(30);
+/// In a long run, a fault waits so long for a command's operation to begin.
+const START_TIME: Duration = Duration::from_secs(5);
 /// Begins the names of restored volumes.
 const RESTORED: &str = "restored";
 
@@ -40,6 +43,7 @@ const ACTIONS: [Action; 5] = [
 pub struct Operator<'a> {
     lab: &'a Lab,
     seed: u64,
+    is_long_run: bool,
     repository: Repository,
     commands: Vec<(Action, Running)>,
     results: Results,
@@ -47,16 +51,23 @@ pub struct Operator<'a> {
 
 impl<'a> Operator<'a> {
     /// Makes the repository and a first backup.
-    pub fn begin(lab: &'a Lab, seed: u64) -> Result<Self> {
+    pub fn begin(lab: &'a Lab, seed: u64, is_long_run: bool) -> Result<Self> {
+        if is_long_run {
+            slow_work::begin(lab)?;
+        }
         let repository = Repository::init(lab, lab.board(1))?;
         bramble(lab.board(1), &["backup"]).ok()?;
-        Ok(Operator {
+        let mut operator = Operator {
             lab,
             seed,
+            is_long_run,
             repository,
             commands: Vec::new(),
             results: Results::default(),
-        })
+        };
+        operator.note_operations()?;
+        operator.results.exempt_known();
+        Ok(operator)
     }
 
     /// Starts the next command on one of the boards that are `well`, and returns its line. A fault of that board may kill the command.
@@ -73,12 +84,18 @@ impl<'a> Operator<'a> {
         let home = format!(
             "$(docker service ps {journal} -f desired-state=running --format {{{{.Node}}}} | head -n 1)"
         );
+        let redeploy = format!("docker service update -d --env-add TURN={turn} {journal}");
         let line = match action {
             Action::Move => format!("bramble volume move {journal} {elsewhere}"),
             Action::Backup => "bramble backup".to_owned(),
             Action::Drain => format!("docker node update --availability drain {home}"),
             Action::Restore => format!("bramble restore --volume {journal} --as {RESTORED}-{turn}-{journal}"),
-            Action::Update => format!("docker service update -d --env-add TURN={turn} {journal}"),
+            Action::Update if self.is_long_run => {
+                slow_work::release(self.lab, turn)?;
+                // A failed update bars the next until it is dismissed.
+                format!("{redeploy} && bramble app dismiss {APP} && bramble app update {APP}")
+            }
+            Action::Update => redeploy,
         };
         let script = format!("bramble() {{ \"$0\" \"$@\"; }}; {line}");
         let running = board.spawn(&["sh", "-c", &script, &board.daemon().to_string_lossy()])?;
@@ -86,13 +103,35 @@ impl<'a> Operator<'a> {
         Ok(Some(format!("{} runs: {line}", board.name())))
     }
 
-    /// Lets the last command run for up to two seconds, so that faults hit operations in different phases and not before they begin.
-    pub fn give_head_start(&self) {
+    /// Lets the last command run for a moment, so that faults hit operations in different phases and not before they begin.
+    pub fn give_head_start(&mut self) -> Result<()> {
         let drawn = draw(&[self.seed, self.commands.len() as u64]);
-        let (since, head_start) = (Stopwatch::now(), Duration::from_millis(300 + drawn % 1700));
-        while since.elapsed() < head_start {
+        let mut millis = 300 + drawn % 1700;
+        if self.is_long_run
+            && let Some((_, running)) = self.commands.last_mut()
+        {
+            let since = Stopwatch::now();
+            while since.elapsed() < START_TIME && running.ended()?.is_none() && !shows_phase(&running.said())
+            {
+                lab::pause();
+            }
+            millis = drawn % 700;
+        }
+        let since = Stopwatch::now();
+        while since.elapsed() < Duration::from_millis(millis) {
             lab::pause();
         }
+        Ok(())
+    }
+
+    /// Notes the operations that are open as a fault begins. Their commands tell, as there may be no leader to ask.
+    pub fn note_fault(&mut self) -> Result<()> {
+        for (turn, (_, running)) in self.commands.iter_mut().enumerate() {
+            if running.ended()?.is_none() && shows_phase(&running.said()) {
+                self.results.note_fault(turn);
+            }
+        }
+        Ok(())
     }
 
     /// Makes drained boards active again. The cluster must have a leader.
@@ -136,15 +175,28 @@ impl<'a> Operator<'a> {
             self.results.note_command(format!("{action:?}"), code);
         }
         self.end_drains()?;
-        self.note_operations()?;
+        // The operation of a command that was killed may still be open.
+        let lab = self.lab;
+        lab.wait_for("the end of the accepted operations", limit, || {
+            self.note_operations()?;
+            self.results.check_ended().map(Some)
+        })?;
         Ok(self.results.to_string())
+    }
+
+    /// In a long run, checks how the accepted operations have ended.
+    pub fn check_endings(&self) -> Result<()> {
+        match self.is_long_run {
+            true => self.results.check_endings(),
+            false => Ok(()),
+        }
     }
 
     /// Checks the volumes that were restored during the faults, and that a backup without faults has every line.
     pub fn check(&self, journals: &[Journal]) -> Result<()> {
         let board = self.lab.board(1);
         let volumes = docker(board, &format!("volume ls --quiet --filter name=^{RESTORED}"))?;
-        // The leader may still be finishing an operation whose client was killed.
+        // The leader may still be finishing a move that a drain has caused.
         self.lab.wait_for("a backup without faults", TIMEOUT, || {
             bramble(board, &["backup"]).ok().map(Some)
         })?;
@@ -164,4 +216,12 @@ impl<'a> Operator<'a> {
         }
         self.repository.check()
     }
+}
+
+/// True if a command has printed a line such as `move db from a to b: copying`.
+fn shows_phase(said: &str) -> bool {
+    let mut stages = said
+        .lines()
+        .filter_map(|line| line.split_once(": ")?.1.split(' ').next());
+    stages.any(|word| word.ends_with("ing"))
 }
