@@ -195,6 +195,7 @@ fn damage_is_named_and_healed(board: &Board, folder: &Path, key: &str) -> Result
     let count = |volume: &str| with_volume(board, volume, "ls /data | wc -l");
     contains(&restore(&["--replace"]).fails()?, "the volume stays as it is")?;
     let partial = restore(&["--as", "rest"]);
+    assert_eq!(partial.code, Some(3), "{}", partial.stderr);
     contains(&partial.stdout, "lost, as the backup is damaged: photo")?;
     contains(&partial.fails()?, "snapshots/abab")?;
     assert_eq!([count("album")?, count("rest")?], ["20", "19"]);

@@ -8,14 +8,15 @@ use serde_json::Value;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
-struct Site<'a> {
-    lab: &'a Lab,
-    repository: PathBuf,
-    key: String,
+/// A cluster with its repository.
+pub struct Site<'a> {
+    pub lab: &'a Lab,
+    pub repository: PathBuf,
+    pub key: String,
 }
 
 /// Real restic with the repository's exclusive lock, which keeps every step from ending.
-struct Obstacle(Child);
+pub struct Obstacle(Child);
 
 impl Drop for Obstacle {
     fn drop(&mut self) {
@@ -25,7 +26,7 @@ impl Drop for Obstacle {
 }
 
 impl Site<'_> {
-    fn block(&self) -> Result<Obstacle> {
+    pub fn block(&self) -> Result<Obstacle> {
         let pipe = self.repository.with_file_name("pipe");
         if !pipe.exists() {
             lab::call("mkfifo", &[&pipe])?;
@@ -58,7 +59,7 @@ impl Site<'_> {
             .context("no operation")
     }
 
-    fn wait_until_blocked(&self) -> Result<()> {
+    pub fn wait_until_blocked(&self) -> Result<()> {
         self.lab.wait_for("a step that waits for restic", TIMEOUT, || {
             let message = self.last_operation()?["Progress"]["Message"].to_string();
             Ok(message.contains("locked by restic").then_some(()))
@@ -79,7 +80,7 @@ impl Site<'_> {
     fn ends_as(&self, state: &str) -> Result<()> {
         let ended = self.lab.wait_for("the operation's end", TIMEOUT, || {
             let has_ended = |operation: &Value| {
-                ["done", "failed", "cancelled"]
+                ["done", "incomplete", "failed", "cancelled"]
                     .iter()
                     .any(|end| operation["Status"]["State"] == *end)
             };

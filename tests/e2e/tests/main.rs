@@ -95,6 +95,7 @@ mod shims;
 mod stacks;
 mod standalone;
 mod trust;
+mod turns;
 mod two_boards;
 mod update;
 mod volume_move;

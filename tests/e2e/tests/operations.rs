@@ -66,6 +66,15 @@ pub fn all_ready(lab: &Lab, manager: &Board) -> Result<()> {
     until(lab, manager, "node ls --format {{.Status}}", is_ready).map(drop)
 }
 
+/// Waits until the newest operation waits for a board that is down.
+pub fn until_board_is_awaited(lab: &Lab, manager: &Board) -> Result<()> {
+    lab.wait_for("an operation that waits for a board", TIMEOUT, || {
+        let listed = bramble(manager, &["operation", "ls"]).ok()?;
+        let newest = listed.lines().last().unwrap_or_default();
+        contains(newest, "which does not answer").map(Some)
+    })
+}
+
 fn power_cut(board: &Board) -> Result<()> {
     board.power_off()?;
     board.start()
@@ -147,7 +156,6 @@ impl Move<'_> {
             let status = self.wait(next, |status| {
                 status["Phase"] == next || status["State"] != "running"
             })?;
-            // On a busy machine a frozen board may count as down, which ends the move.
             if next == phase || status["State"] != "running" {
                 break;
             }

@@ -1,5 +1,6 @@
 //! Volumes that go to another board, and services and containers that follow them.
 
+use crate::operations::until_board_is_awaited;
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{
     TIMEOUT, bramble, contains, docker, insist, manager_and_worker, running, until, words, words_with,
@@ -155,19 +156,27 @@ fn nothing_is_left(lab: &Lab, board: &Board) -> Result<()> {
     })
 }
 
-/// Somebody presses Ctrl-C, or a board loses its power, while the container is being stopped: it goes on where it was. A killed command changes nothing.
+/// Presses Ctrl-C.
+fn cancel(moving: &mut Child) -> Result<()> {
+    kill(Pid::from_raw(moving.id().try_into()?), Signal::SIGINT)?;
+    let status = moving.wait()?;
+    ensure!(status.code() == Some(4), "a cancelled move ends with {status}");
+    Ok(())
+}
+
+/// After Ctrl-C the container continues where it was, also if the move was waiting for a board. A killed command changes nothing.
 fn an_interrupted_move_is_undone(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
     lab::ask::notice_soon(manager)?;
     slow(lab, manager)?;
     let mut moving = begin(lab, manager, manager, worker)?;
-    kill(Pid::from_raw(moving.id().try_into()?), Signal::SIGINT)?;
-    ensure!(!moving.wait()?.success(), "it was cancelled");
+    cancel(&mut moving)?;
     runs_again(lab, manager)?;
     nothing_is_left(lab, worker)?;
 
     let mut moving = begin(lab, manager, manager, worker)?;
     worker.power_off()?;
-    ensure!(!moving.wait()?.success(), "the new board is off");
+    until_board_is_awaited(lab, manager)?;
+    cancel(&mut moving)?;
     runs_again(lab, manager)?;
     worker.start()?;
     lab.ready()?;
@@ -178,7 +187,8 @@ fn an_interrupted_move_is_undone(lab: &Lab, manager: &Board, worker: &Board) -> 
     slow(lab, worker)?;
     let mut moving = begin(lab, manager, worker, manager)?;
     worker.power_off()?;
-    ensure!(!moving.wait()?.success(), "the old board is off");
+    until_board_is_awaited(lab, manager)?;
+    cancel(&mut moving)?;
     nothing_is_left(lab, manager)?;
     worker.start()?;
     runs_again(lab, worker)?;

@@ -222,7 +222,7 @@ pub const SECOND_TIER: [&Part; 35] = [
     },
     &Part {
         name: "e2e-backups",
-        covers: "Backups of busy apps at one moment, rehearsals, servers and second places, crashes during backups, the day after a fire",
+        covers: "Backups of busy apps at one moment, rehearsals, servers and second places, crashes during backups, operations that take turns, the day after a fire",
         minutes: 7,
         needs: &[&BUILD],
         paths: &[&[
@@ -230,13 +230,15 @@ pub const SECOND_TIER: [&Part; 35] = [
             "daemon/clients/workflows/src/backup",
             "daemon/cluster/plan/src/operations",
             "daemon/controllers/src/backups",
+            "daemon/controllers/src/operations",
             "daemon/storage/backup",
             "tests/e2e/tests/backup",
             "tests/e2e/tests/fire",
             "tests/e2e/tests/page_backups",
+            "tests/e2e/tests/turns",
         ]],
         work: Work::Clusters(
-            "package(bramble-e2e) and test(/^(backup_moments::|backup_operations::|fire::|page_backups::|backup::backups_go_to_servers)/)",
+            "package(bramble-e2e) and test(/^(backup_moments::|backup_operations::|fire::|page_backups::|turns::|backup::backups_go_to_servers)/)",
         ),
     },
     &Part {
