@@ -70,7 +70,7 @@ routes! {
 
     /// Running and recent operations, oldest first.
     View GET "/bramble/operations" operations() -> Vec<Operation>;
-    /// The operation whose ID has this prefix.
+    /// The operation whose ID has this prefix, or into which the backup with this ID was merged.
     View GET "/bramble/operations/{id}" operation(id) -> Operation;
     /// Starts an operation. The client chooses an ID of 25 lowercase letters and digits, so that a retry starts no second one.
     Admin PUT "/bramble/operations/{id}" start_operation(id) with (OperationSpec) -> ();
@@ -83,8 +83,12 @@ routes! {
     View GET "/bramble/applications" apps(; name: Option<&str>) -> Vec<AppStatus>;
     /// Starts an app that is stopped.
     Deploy PUT "/bramble/applications/{name}/start" start_app(name) -> ();
+    /// Gives up an app's unfinished restore, and starts the app on its volumes as they are.
+    Admin PUT "/bramble/applications/{name}/start-mixed" start_mixed_app(name) -> ();
     /// Stops an app's services.
     Deploy PUT "/bramble/applications/{name}/stop" stop_app(name) -> ();
+    /// Starts the operation that removes an app, under the ID `operation`. An app with standalone containers needs the role admin.
+    Deploy PUT "/bramble/applications/{name}/remove" remove_app(name; operation: &str, forget: bool) -> ();
     /// Ends the warnings about an app's protection.
     Admin PUT "/bramble/applications/{name}/unprotect" unprotect_app(name) -> ();
     /// Reviews a version of an app, and changes nothing.
