@@ -1,5 +1,6 @@
 //! Receives a bundle onto the data partition, limited by its announced size and the free space.
 
+use crate::slots::install::blocking;
 use crate::slots::{Error, Paths};
 use bytes::Bytes;
 use nix::sys::statvfs::statvfs;
@@ -26,8 +27,12 @@ impl Incoming {
     /// # Errors
     /// [`Error::Bundle`] if there is not enough room.
     pub async fn begin(paths: &Paths, announced: Option<u64>) -> Result<Self, Error> {
-        forget(paths);
-        let (most, path) = (room(paths)?, paths.bundle());
+        let (path, paths) = (paths.bundle(), paths.clone());
+        let cleared = blocking(move || {
+            forget(&paths);
+            room(&paths)
+        });
+        let most = cleared.await?;
         if announced.is_some_and(|size| size > most) {
             return Err(no_room(announced.unwrap_or_default(), most));
         }
