@@ -177,10 +177,20 @@ fn main() -> ExitCode {
         Command::Restore(arguments) => done(restore::run(&arguments)),
         Command::Names => done(dns::run().context("bramble names is internal: the daemon starts it")),
         Command::Proxy => done(proxy::run().context("bramble proxy is internal: the daemon starts it")),
-        Command::BackupJob => done(backup::job::run().map_err(anyhow::Error::from)),
+        Command::BackupJob => backup_job(),
         Command::Ask(command) => done(cli::run(command, |api_client| {
             Box::pin(password::for_screen(api_client))
         })),
+    }
+}
+
+fn backup_job() -> ExitCode {
+    let result = backup::job::run();
+    let is_unreachable = matches!(result, Err(backup::Error::Unreachable { .. }));
+    let code = done(result.map_err(anyhow::Error::from));
+    match is_unreachable {
+        true => ExitCode::from(backup::job::EXIT_UNREACHABLE),
+        false => code,
     }
 }
 

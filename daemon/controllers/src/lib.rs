@@ -23,12 +23,14 @@ use backend::images_client::ClusterImages;
 use backend::worker::CachedClusterInfo;
 use backend::{conditions, diagnostics};
 use exec::events::EventLog;
+use executor::BackupSlot;
+use fsutil::threads::ThreadPool;
 use history::History;
 use node::Node;
 use runtime::Runtime;
 use server::Error;
 use std::sync::Arc;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 /// The number of cluster events that are retained.
@@ -67,7 +69,17 @@ pub struct Backend {
     /// The interface that the card's `[network]` names.
     interface: Option<String>,
     /// Steps of operations that this board performs.
-    steps: operations::Steps,
+    steps: executor::Steps<Self>,
+    /// Admits one backup job at a time.
+    backup_slot: BackupSlot,
+    /// The barriers at which this board's backups wait for other boards.
+    barriers: backups::Barriers,
+    /// Threads that copy volumes: another board that stalls holds up nothing else.
+    transfer_threads: ThreadPool,
+    /// Limits concurrent work on volumes, so that other parts of the daemon get to the card.
+    volume_requests: Arc<Semaphore>,
+    /// Admits one measurement of all volumes at a time: clients that poll would otherwise block all other volume requests.
+    measuring: Arc<Semaphore>,
     /// The history on this board's card.
     history: Arc<History>,
     /// Limits the reads of the history, and the checkups, to one each.
@@ -94,6 +106,7 @@ impl Backend {
             prepare: volumes::prepare_disk,
         })
         .await;
+        let backup_slot = BackupSlot::default();
         let backend = Arc::new_cyclic(|this| Self {
             disks,
             disk_conflicts: watch::Sender::default(),
@@ -110,7 +123,12 @@ impl Backend {
             image_cleanup: config.image_cleanup,
             fallback_dns: config.fallback_dns.clone(),
             interface: config.interface.clone(),
-            steps: operations::Steps::default(),
+            steps: executor::Steps::new(backup_slot.clone()),
+            backup_slot,
+            barriers: backups::Barriers::default(),
+            transfer_threads: ThreadPool::new("volume transfers", 4),
+            volume_requests: Arc::new(Semaphore::new(4)),
+            measuring: Arc::new(Semaphore::new(1)),
             history,
             turns: diagnostics::Turns::default(),
             watchdog: watch::Sender::default(),

@@ -15,6 +15,12 @@ fn line(line: &Value) -> Bytes {
 }
 
 impl Lines {
+    /// A sender and its lines. Dropping the stream counts as a disconnect.
+    pub fn channel() -> (Self, Stream<Bytes>) {
+        let (out, lines) = mpsc::channel(16);
+        (Self(out), Box::pin(ReceiverStream::new(lines)))
+    }
+
     /// A sender whose lines are dropped while the future runs.
     pub fn ignored() -> (Self, impl Future<Output = std::convert::Infallible>) {
         let (out, mut lines) = mpsc::channel(1);
@@ -40,12 +46,12 @@ impl Lines {
 pub(super) fn lines<Working: Future<Output = Result<(), String>> + Send + 'static>(
     work: impl FnOnce(Lines) -> Working,
 ) -> Stream<Bytes> {
-    let (out, lines) = mpsc::channel(16);
-    let working = work(Lines(out.clone()));
+    let (out, lines) = Lines::channel();
+    let working = work(out.clone());
     tokio::spawn(async move {
         if let Err(error) = working.await {
-            let _ = Lines(out).send(&json!({ "error": error })).await;
+            let _ = out.send(&json!({ "error": error })).await;
         }
     });
-    Box::pin(ReceiverStream::new(lines))
+    lines
 }

@@ -70,6 +70,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     // cluster
     ("agent", &["atomicfile", "exec", "model", "rpc"]),
     ("controlapi", &["model", "pki", "plan", "spec", "state"]),
+    ("executor", &["model"]),
     (
         "manager",
         &[
@@ -153,6 +154,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "disks",
             "drbd",
             "exec",
+            "executor",
             "fsutil",
             "history",
             "httpd",

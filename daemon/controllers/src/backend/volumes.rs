@@ -8,7 +8,6 @@ use model::errdefs::Reason;
 use model::{REPLICATED, Volume};
 use server::Error;
 use server::backend::volumes::VolumeFilter;
-use tokio::sync::Semaphore;
 use volumes::{VolumeError, Volumes};
 
 fn refused(error: VolumeError) -> Error {
@@ -28,9 +27,7 @@ impl Backend {
         &self,
         work: impl FnOnce(Volumes) -> Result<T, VolumeError> + Send + 'static,
     ) -> Result<T, Error> {
-        /// However much users ask at the same time, other parts of the daemon get to the card.
-        static PLACES: Semaphore = Semaphore::const_new(4);
-        let place = PLACES.acquire().await;
+        let place = self.volume_requests.clone().acquire_owned().await;
         let volumes = self.runtime.volumes().clone();
         // It goes on when whoever asked is gone, and takes its place until then.
         let work = move || {
@@ -50,9 +47,7 @@ impl server::backend::volumes::Volumes for Backend {
     }
 
     async fn usage(&self) -> Result<Vec<Volume>, Error> {
-        /// It takes as long as there are files. Programs that ask again and again would take all places.
-        static TURN: Semaphore = Semaphore::const_new(1);
-        let turn = TURN.acquire().await;
+        let turn = self.measuring.clone().acquire_owned().await;
         self.on_disk(move |volumes| {
             let usage = volumes.usage();
             drop(turn);

@@ -1,4 +1,4 @@
-//! The leader's reading of a board's answer to a step on the backup repository.
+//! Turns the lines of a board's backup job into the progress and the output of a step.
 
 use backup::{Checked, Forgotten, Restored, Saved};
 use futures::StreamExt as _;
@@ -7,10 +7,12 @@ use serde::Deserialize;
 use serde_json::Value;
 use server::Error;
 use server::backend::Stream;
-use server::backend::backups::Meeting;
+use server::backend::backups::Barrier;
 
 /// Characters of a note or failure that an operation keeps.
 const MAX_TEXT: usize = 2000;
+/// The notes of a step that are kept, and the failures. A board sends its output as one line of limited length.
+const MAX_TEXTS: usize = 256;
 
 /// A line of a board's answer.
 #[derive(Default, Deserialize)]
@@ -24,7 +26,8 @@ struct Line {
     #[serde(alias = "result")]
     aux: Option<Value>,
     paused_seconds: Option<f64>,
-    meeting: Option<Meeting>,
+    #[serde(rename = "meeting")]
+    barrier: Option<Barrier>,
 }
 
 #[derive(Default, Deserialize)]
@@ -57,17 +60,18 @@ impl<'a> Answer<'a> {
         }
     }
 
-    /// Reads on until the board has reached a meeting; none at the end of its answer.
-    pub async fn next_meeting(
+    /// Reads on until the board has reached a barrier; none at the end of its answer.
+    pub async fn next_barrier(
         &mut self,
         report: &(impl Fn(Progress) + Sync),
-    ) -> Result<Option<Meeting>, Error> {
+    ) -> Result<Option<Barrier>, Error> {
         while let Some(line) = self.lines.next().await {
             let line =
                 line.map_err(|_| Error::Unavailable(format!("the connection to {} was lost", self.board)))?;
-            let line: Line = serde_json::from_str(&line).unwrap_or_default();
-            match line.meeting {
-                Some(meeting) => return Ok(Some(meeting)),
+            let line: Line = serde_json::from_str(&line)
+                .map_err(|error| Error::Internal(format!("reading the answer of {}: {error}", self.board)))?;
+            match line.barrier {
+                Some(barrier) => return Ok(Some(barrier)),
                 None => self.add(line, report)?,
             }
         }
@@ -115,7 +119,7 @@ impl<'a> Answer<'a> {
                     .failures
                     .push(format!("{board}: {id}: {error}"));
             }
-            // The list of lost files once more, for clients of earlier releases.
+            // The route for backups repeats the list of lost files as an error.
             (Some(_), _) if self.has_result && matches!(self.step, BackupStep::Restore { .. }) => {}
             (Some(error), _) => return Err(Error::Invalid(error)),
             (None, Some(result)) => self
@@ -201,6 +205,12 @@ impl<'a> Answer<'a> {
                 "the job on {} ended without a result",
                 self.board
             )));
+        }
+        for texts in [&mut self.output.notes, &mut self.output.backup.failures] {
+            if texts.len() > MAX_TEXTS {
+                let more = texts.split_off(MAX_TEXTS).len();
+                texts.push(format!("and {more} more"));
+            }
         }
         for text in self
             .output

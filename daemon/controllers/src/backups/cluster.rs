@@ -7,7 +7,7 @@ use crate::lines::Lines;
 use backup::job::Work;
 use backup::{Saved, Saving};
 use fsutil::threads::run_blocking;
-use model::{CLUSTER_PATH, ImageName, SnapshotTag, is_being_filled};
+use model::{CLUSTER_PATH, ImageName, SnapshotTag};
 use node::Node;
 use serde_json::json;
 use std::io::ErrorKind;
@@ -20,14 +20,13 @@ const ID: &str = "cluster";
 /// The folder for the copy, below the state folder.
 const FOLDER: &str = "cluster-copy";
 /// Its files and folders.
-const ENTRIES: [&str; 9] = [
+const ENTRIES: [&str; 8] = [
     "about.json",
     "board.json",
     FORMATS,
     IMAGES,
     "node.json",
     "raft",
-    REPLICATED,
     "seal.key",
     "tls",
 ];
@@ -35,15 +34,11 @@ const ENTRIES: [&str; 9] = [
 pub(super) const FORMATS: &str = "formats.json";
 /// The file with the names that users have given to images: the copy of the store lacks them.
 pub(super) const IMAGES: &str = "images.json";
-/// The file with the names of replicated volumes, for a restore by release 97078229.
-const REPLICATED: &str = "replicated-volumes.json";
 
 /// The cluster that is to be saved.
 pub(super) struct SavingCluster {
     node: Arc<Node>,
     folder: PathBuf,
-    /// Names of replicated volumes.
-    replicated: Vec<String>,
     images: Vec<ImageName>,
     tags: Vec<String>,
     repository: Repository,
@@ -52,8 +47,6 @@ pub(super) struct SavingCluster {
 impl Backend {
     pub(super) fn saving_cluster(&self, repository: Repository, mut tags: Vec<String>) -> SavingCluster {
         let seen = self.manager().ok().map(|manager| manager.seen());
-        let volumes = seen.iter().flat_map(|seen| seen.view.volumes());
-        let names = volumes.map(|volume| volume.spec.name.clone());
         tags.push(SnapshotTag::Services.with(seen.iter().flat_map(|seen| seen.view.services()).count()));
         SavingCluster {
             images: seen
@@ -64,7 +57,6 @@ impl Backend {
             tags,
             node: self.node.clone(),
             folder: self.node.config.state_dir.join(FOLDER),
-            replicated: names.filter(|name| !is_being_filled(name)).collect(),
             repository,
         }
     }
@@ -81,13 +73,12 @@ impl SavingCluster {
             is_twin: false,
             tags: self.tags,
         }));
-        let (node, folder, replicated) = (self.node, self.folder.clone(), self.replicated);
+        let (node, folder) = (self.node, self.folder.clone());
         let copied = run_blocking(move || {
             empty(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
             node::write_cluster_copy(&node, &folder)
                 .map_err(|error| format!("copying the cluster: {error:#}"))?;
-            let written = atomicfile::write_json(&folder.join(REPLICATED), &replicated)
-                .and_then(|()| atomicfile::write_json(&folder.join(IMAGES), &self.images));
+            let written = atomicfile::write_json(&folder.join(IMAGES), &self.images);
             written.map_err(|error| format!("copying the cluster: {error}"))
         });
         let copied = copied.await.map_err(|error| error.to_string())?;
@@ -107,7 +98,7 @@ impl SavingCluster {
 
 /// Removes the copy of a daemon before this one that ended during a backup or a restore.
 pub async fn remove_left_copy(state: &Path) {
-    for folder in [FOLDER, super::fire::FOLDER] {
+    for folder in [FOLDER, super::disaster_recovery::FOLDER] {
         match tokio::fs::remove_dir_all(state.join(folder)).await {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 tracing::warn!(%error, "removing a backup's leftover copy of the cluster state failed");

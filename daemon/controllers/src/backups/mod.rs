@@ -1,29 +1,33 @@
 //! Backups of this board's volumes, and a repository on a disk of this board.
 //!
 //! ```text
-//!  step ── answer: the leader asks boards for the work of an operation
+//!  on_board, on_leader: the steps of operations ── requests, answer: to and from their work
 //!  work ─┬─ process: the job itself
 //!        ├─ save: this board's volumes ──────────── moment ─┬─ pause: containers that use them
-//!        ├─ images: those that users have named             └─ meetings: with other boards
+//!        ├─ images: those that users have named             └─ barriers: with other boards
 //!        ├─ cluster: a manager's store and keys
 //!        └─ restore: a volume
-//!  fire: this board becomes the manager of a saved cluster
+//!  disaster_recovery: this board becomes the manager of a saved cluster
 //! ```
 
 mod answer;
+mod barriers;
 mod cluster;
-mod fire;
+mod disaster_recovery;
 mod images;
-mod meetings;
 mod moment;
+mod on_board;
+mod on_leader;
 mod pause;
 mod process;
+mod requests;
 mod restore;
 mod save;
-mod step;
 
+pub(crate) use barriers::Barriers;
 pub use cluster::remove_left_copy;
 pub use pause::resume_left_paused;
+pub(crate) use requests::repository_of;
 
 use super::Backend;
 use super::lines::lines;
@@ -39,11 +43,6 @@ use serde_json::{Value, json};
 use server::Error;
 use server::backend::Stream;
 use server::backend::backups::{BackupAction, BackupRequest, Backups};
-use tokio::sync::Semaphore;
-
-/// Admits one memory-heavy job at a time, which is all that a small board can afford.
-static HEAVY: Semaphore = Semaphore::const_new(1);
-const BUSY: &str = "this board is already running a backup job: try again when it is done";
 
 /// The repository that a request names.
 struct Repository {
@@ -63,6 +62,15 @@ impl Repository {
 }
 
 impl Backend {
+    /// The repository that a request names.
+    async fn repository(&self, request: &BackupRequest) -> Result<Repository, Error> {
+        let access = Access::read(request.access.reveal()).map_err(Error::Invalid)?;
+        Ok(Repository {
+            place: self.backup_place(&request.repository, access).await?,
+            key: request.key.reveal().clone(),
+        })
+    }
+
     /// The way to a repository from this board.
     async fn backup_place(&self, text: &str, access: Access) -> Result<Place, Error> {
         let (board, folder) = match Location::parse(text).map_err(Error::Invalid)? {
@@ -120,8 +128,8 @@ fn upkeep(request: BackupRequest) -> Work {
 #[async_trait]
 impl Backups for Backend {
     async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error> {
-        if request.action == BackupAction::Meet {
-            meetings::end(&request.moment, request.meeting);
+        if request.action == BackupAction::ReleaseBarrier {
+            self.barriers.release(&request.moment, request.barrier);
             return Ok(Box::pin(futures::stream::empty()));
         }
         let repository = self.repository(&request).await?;
@@ -139,10 +147,9 @@ impl Backups for Backend {
             _ => {}
         }
         let turn = match request.queue {
-            true => HEAVY.acquire().await.ok(),
-            false => HEAVY.try_acquire().ok(),
+            true => self.backup_slot.acquire().await,
+            false => self.backup_slot.try_acquire()?,
         };
-        let turn = turn.ok_or_else(|| Error::Conflict(BUSY.to_owned()))?;
         match request.action {
             BackupAction::Forget | BackupAction::Check | BackupAction::Remove => {
                 let job = repository.job(upkeep(request));
@@ -154,10 +161,15 @@ impl Backups for Backend {
                 }))
             }
             BackupAction::Restore => {
-                let restoring = self.restoring(&request, &repository).await?;
+                let restoring = self.restoring(request, repository).await?;
                 Ok(lines(move |lines| async move {
                     let _turn = turn;
-                    restoring.run(&lines).await
+                    let lost = restoring.run(&lines).await.map_err(|error| error.to_string())?;
+                    match lost.is_empty() {
+                        true => Ok(()),
+                        // For clients that don't read the list in the result.
+                        false => Err(format!("restored only in part. Lost: {}", lost.join(", "))),
+                    }
                 }))
             }
             BackupAction::Cluster => {

@@ -5,7 +5,7 @@
 //! ```
 //! Boards wait for each other at each `┬`. All writers are paused at the fourth, which is the moment.
 
-use super::meetings::Party;
+use super::barriers::Participant;
 use super::pause::Users;
 use super::process::Process;
 use crate::lines::Lines;
@@ -13,7 +13,7 @@ use backup::Saved;
 use backup::job::{Order, Standing};
 use model::VOLUMES_PATH;
 use serde::de::DeserializeOwned;
-use server::backend::backups::Meeting;
+use server::backend::backups::Barrier;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -24,14 +24,14 @@ const AFTER: &str = "bramble.backup.post";
 /// Containers are paused for so long at most: the disk of the backups may be on a board that has just been switched off.
 const MAX_PAUSE: Duration = Duration::from_secs(120);
 /// The time for which paused containers wait for the other boards to pause theirs.
-const MEETING_TIMEOUT: Duration = Duration::from_secs(10);
+const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
 /// A container that starts during a pause is paused in the next.
 const MAX_PAUSES: usize = 3;
 
 /// A job that saves volumes, and all that it is kept in step with.
 pub(super) struct Moment<'a> {
     pub process: Process,
-    pub party: Party,
+    pub participant: Participant,
     pub users: &'a Users,
     pub lines: &'a Lines,
     pub volumes: &'a [String],
@@ -57,7 +57,7 @@ impl Moment<'_> {
         let (mut failed_hooks, mut pause) = (Vec::new(), None);
         let saved = async {
             let _: Standing = self.process.result("", self.lines).await?;
-            self.meet(false).await?;
+            self.barrier(false).await?;
             self.users.resume_left().await;
             self.reasons.extend(self.users.run(BEFORE, self.volumes).await);
             let read = self.read_changes(&mut pause).await;
@@ -84,23 +84,23 @@ impl Moment<'_> {
         self.process.result("", self.lines).await
     }
 
-    /// True if files have changed on any board.
-    async fn meet(&mut self, has_changed: bool) -> Result<bool, String> {
-        let own = Meeting {
+    /// Waits for the other boards. True if files have changed on any board.
+    async fn barrier(&mut self, has_changed: bool) -> Result<bool, String> {
+        let own = Barrier {
             has_changed,
-            ..Meeting::default()
+            ..Barrier::default()
         };
-        Ok(self.party.meet(own, self.lines).await?.has_changed)
+        Ok(self.participant.wait(own, self.lines).await?.has_changed)
     }
 
     /// Reads the changes since the first pass. True if a volume could not be read completely.
     async fn read_changes(&mut self, longest: &mut Option<Duration>) -> Result<bool, String> {
         // A hook on one board may write to a volume on another.
-        self.meet(false).await?;
+        self.barrier(false).await?;
         for round in 1..=MAX_PAUSES {
             let standing: Standing = self.ask(&Order::CatchUp).await?;
             // Boards that are quiet at different times have no moment in common.
-            if !self.may_pause || self.party.is_alone() && standing.changed.is_empty() {
+            if !self.may_pause || self.participant.is_alone() && standing.changed.is_empty() {
                 return Ok(standing.falls_short);
             }
             let _: Standing = self.ask(&Order::Prepare).await?;
@@ -113,7 +113,7 @@ impl Moment<'_> {
                 )));
             }
             if !self
-                .meet(!standing.changed.is_empty() && self.reasons.is_empty())
+                .barrier(!standing.changed.is_empty() && self.reasons.is_empty())
                 .await?
             {
                 return Ok(standing.falls_short);
@@ -129,7 +129,7 @@ impl Moment<'_> {
 
     /// The pass with paused writers, and the time for which they were paused. Also if there is none: a writer may have ended during the pass before.
     async fn read_paused(&mut self) -> Result<(Standing, Option<Duration>), String> {
-        self.meet(false).await?;
+        self.barrier(false).await?;
         let writers = self.users.writers(self.volumes).await?;
         let (has_writers, paused) = (
             !writers.to_pause.is_empty(),
@@ -150,13 +150,13 @@ impl Moment<'_> {
     }
 
     async fn pass_at_moment(&mut self, live_volumes: &BTreeSet<String>) -> Result<Standing, String> {
-        let Ok(met) = timeout(MEETING_TIMEOUT, self.meet(false)).await else {
+        let Ok(passed) = timeout(BARRIER_TIMEOUT, self.barrier(false)).await else {
             return Ok(Standing {
                 changed: self.volumes.to_vec(),
                 ..Standing::default()
             });
         };
-        met?;
+        passed?;
         let mut standing: Standing = self.ask(&Order::ReadPaused).await?;
         standing.changed.retain(|path| {
             path.strip_prefix(VOLUMES_PATH)
@@ -167,12 +167,12 @@ impl Moment<'_> {
 
     /// If any volume falls short, all are marked: restored together, they would be of different moments.
     async fn finish(&mut self, has_unreadable: bool) -> Result<Vec<Saved>, String> {
-        let own = Meeting {
+        let own = Barrier {
             falls_short: has_unreadable || !self.reasons.is_empty(),
-            ..Meeting::default()
+            ..Barrier::default()
         };
         let mut reasons = std::mem::take(&mut self.reasons);
-        if self.party.meet(own, self.lines).await?.falls_short && reasons.is_empty() {
+        if self.participant.wait(own, self.lines).await?.falls_short && reasons.is_empty() {
             reasons.push("another volume of its app was not saved completely".to_owned());
         }
         self.ask(&Order::Finish(reasons)).await

@@ -1,10 +1,11 @@
 //! Backup jobs, each in its own process.
 
 use crate::lines::Lines;
-use backup::job::Job;
+use backup::job::{EXIT_UNREACHABLE, Job};
 use backup::place::Way;
 use bytes::{Bytes, BytesMut};
 use futures::future::OptionFuture;
+use nix::sys::signal::Signal;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use server::Error;
@@ -121,10 +122,13 @@ impl Process {
         loop {
             let mut line = Vec::new();
             let read = (&mut self.out).take(MAX_LINE).read_until(b'\n', &mut line).await;
-            if read.map_err(|error| error.to_string())? == 0 {
+            let length = read.map_err(|error| error.to_string())? as u64;
+            // A job that is killed may end in the middle of a line.
+            if length < MAX_LINE && !line.ends_with(b"\n") {
                 return Err(self.failure().await);
             }
-            let mut told: Map<String, Value> = serde_json::from_slice(&line).unwrap_or_default();
+            let mut told: Map<String, Value> = serde_json::from_slice(&line)
+                .map_err(|error| format!("reading the output of a backup job: {error}"))?;
             if let Some(result) = told.remove("aux") {
                 return Ok(result);
             }
@@ -140,6 +144,15 @@ impl Process {
         ended
             .err()
             .unwrap_or_else(|| "the backup job ended without a result".to_owned())
+    }
+
+    /// True if the job has ended for a reason that may pass: its repository did not answer, or the board shuts down.
+    pub fn was_interrupted(&mut self) -> bool {
+        let status = self.child.try_wait().ok().flatten();
+        status.is_some_and(|status| {
+            status.code() == Some(i32::from(EXIT_UNREACHABLE))
+                || status.signal() == Some(Signal::SIGTERM as i32)
+        })
     }
 
     /// Stops the job and waits for its exit, as it writes and uses memory until then.

@@ -1,7 +1,7 @@
 //! Saving this board's volumes.
 
 use super::Repository;
-use super::meetings::Party;
+use super::barriers::Barriers;
 use super::moment::Moment;
 use super::pause::Users;
 use super::process::Process;
@@ -24,6 +24,7 @@ pub(super) struct SavingVolumes {
     repository: Repository,
     host: String,
     users: Users,
+    barriers: Barriers,
     images: images::Images,
 }
 
@@ -58,6 +59,7 @@ impl Backend {
             repository,
             host: self.node.config.hostname.clone(),
             users: self.users_of_volumes(),
+            barriers: self.barriers.clone(),
             images: self.runtime.images().clone(),
         })
     }
@@ -119,7 +121,7 @@ impl SavingVolumes {
         let is_partial = group.iter().any(|member| member.is_partial);
         let moment = Moment {
             process: Process::start(&job).await.map_err(|error| error.to_string())?,
-            party: Party::join(&request.moment),
+            participant: self.barriers.join(&request.moment),
             users: &self.users,
             lines,
             volumes: names,

@@ -1,8 +1,8 @@
 //! The containers whose volumes move: their images, their stop on the old board, and their start on the new one.
 
-use super::steps::StepContext;
 use crate::Backend;
 use exec::local::ContainerList as _;
+use executor::StepContext;
 use futures::future::join_all;
 use model::{Hidden, LocalContainer, LocalState, OperationId, Progress, ServiceId, StepOutput, Transfer};
 use runtime::Held;

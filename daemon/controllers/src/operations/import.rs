@@ -1,7 +1,7 @@
 //! Copies a disk's files into a volume. Each file is an upload, so a repeated step goes on where the last one ended.
 
-use super::steps::StepContext;
 use crate::Backend;
+use executor::StepContext;
 use fsutil::file_tree::FileTree;
 use model::errdefs::Reason;
 use model::{

@@ -1,8 +1,8 @@
-//! The effects of operations. `plan` names the current step of each; the rest is here.
+//! The effects of operations. `plan` names the current step of each, and `executor` runs it.
 //!
 //! ```text
-//!  leader: runner ── step, again until it has an outcome ──→ board: steps ──→ receive, send, followers
-//!          plan ←── outcome ──────────────────────────────────────┘
+//!  runner: the executor's leader ─┬─ on_leader, backups
+//!                                 └─→ steps: the executor's board ── receive, send, followers, import, system, backups
 //! ```
 
 mod followers;
@@ -14,11 +14,10 @@ mod send;
 mod steps;
 mod system;
 
-pub(crate) use steps::Steps;
-
 use super::Backend;
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures::StreamExt as _;
 use model::{StepEvent, StepRequest};
 use server::Error;
 use server::backend::Stream;
@@ -27,7 +26,7 @@ use server::backend::operations::Operations;
 #[async_trait]
 impl Operations for Backend {
     async fn perform(&self, request: StepRequest) -> Result<Stream<StepEvent>, Error> {
-        self.steps.perform(self.shared()?, request)
+        Ok(Box::pin(self.perform_step(request)?.map(Ok)))
     }
 
     async fn volume_changes(&self, volume: &str, has: Stream<Bytes>) -> Result<Stream<Bytes>, Error> {

@@ -1,13 +1,14 @@
 //! The files of volumes that come to this board, or into a replicated volume.
 
-use super::send::{THREAD_TIMEOUT, THREADS};
-use super::steps::StepContext;
+use super::send::THREAD_TIMEOUT;
 use crate::Backend;
 use appliance::board::Space;
 use backup::Report;
 use backup::copy::{Known, Received, receive};
 use bytes::Bytes;
 use containers::Cluster as _;
+use executor::StepContext;
+use fsutil::threads::ThreadPool;
 use futures::StreamExt as _;
 use httpd::body::once;
 use model::{Progress, StepOutput, Transfer};
@@ -142,7 +143,7 @@ impl Backend {
         let mut all = Received::default();
         for one in staged {
             let changes = context.cancellable(self.ask_for_changes(transfer, one)).await?;
-            let received = copy(context, one, changes).await?;
+            let received = copy(&self.transfer_threads, context, one, changes).await?;
             let problems = received.problems.iter();
             output
                 .notes
@@ -173,7 +174,12 @@ impl Backend {
 }
 
 /// Writes a volume's changes to its copy. After an interruption, the files that had arrived are not sent again.
-async fn copy(context: &StepContext, staged: &mut Staged, changes: Stream<Bytes>) -> Result<Received, Error> {
+async fn copy(
+    threads: &ThreadPool,
+    context: &StepContext,
+    staged: &mut Staged,
+    changes: Stream<Bytes>,
+) -> Result<Received, Error> {
     let changes = changes.take_until(Box::pin(context.cancel.clone().cancelled_owned()));
     let changes = changes.map(|piece| piece.map_err(std::io::Error::other));
     let mut input = Watched {
@@ -189,7 +195,7 @@ async fn copy(context: &StepContext, staged: &mut Staged, changes: Stream<Bytes>
             total,
         });
     });
-    let thread = THREADS.acquire(THREAD_TIMEOUT).await;
+    let thread = threads.acquire(THREAD_TIMEOUT).await;
     let thread = thread.map_err(|error| Error::Unavailable(error.to_string()))?;
     let (folder, mut known) = (staged.folder.clone(), std::mem::take(&mut staged.known));
     let received = thread.run(move || {

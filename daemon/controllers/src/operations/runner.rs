@@ -1,72 +1,112 @@
-//! On the leader, runs the current step of each operation, and reports its outcome to the planner.
+//! This manager as the executor's [`Leader`]: adds the secrets to a step, and takes it to its board.
 
 use crate::Backend;
+use crate::backups::repository_of;
+use async_trait::async_trait;
 use containers::Cluster as _;
+use executor::{Leader, Reporter, Runner};
 use futures::StreamExt as _;
+use futures::stream::BoxStream;
 use manager::Manager;
-use model::{Action, Hidden, Node, OperationId, Step, StepEvent, StepRequest};
+use model::{
+    Action, Hidden, Node, Operation, OperationId, Protocol, Step, StepEvent, StepOutput, StepRequest,
+};
 use node::loop_inputs::Inputs;
 use server::Error;
-use server::backend::Stream;
-use server::backend::operations::Operations as _;
 use server::peers::{Target, calls};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
-use tokio_util::task::AbortOnDropHandle;
 
-/// The retry interval of a step.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// A step fails when its attempts have been interrupted for so long. A board that is down ends its step sooner, by the plan.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
-
-/// Keeps one task for each current step.
+/// Runs the open steps while this manager leads.
 pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs) {
-    let mut tasks = BTreeMap::new();
+    let mut runner = Runner::new(LocalLeader { backend, manager });
     loop {
-        let steps = manager.open_steps();
-        tasks.retain(|key, task: &mut AbortOnDropHandle<()>| steps.contains_key(key) && !task.is_finished());
-        for (key, step) in steps {
-            tasks.entry(key.clone()).or_insert_with(|| {
-                AbortOnDropHandle::new(tokio::spawn(run(backend.clone(), manager.clone(), key, step)))
-            });
-        }
+        runner.reconcile();
         inputs.changed().await;
     }
 }
 
-/// Attempts a step until it has an outcome.
-async fn run(backend: Arc<Backend>, manager: Manager, (operation, number): (OperationId, u32), step: Step) {
-    let request = StepRequest {
-        operation: operation.clone(),
-        number,
-        action: step.action.clone(),
-        registry_auth: login_for(&manager, &operation, &step),
-    };
-    let mut interrupted_since = None;
-    loop {
-        let begun = Instant::now();
-        let event = match attempt(&backend, &manager, &step, &request).await {
-            Ok(event) => event,
-            Err(error) if matches!(error.kind(), Error::Unavailable(_)) => {
-                StepEvent::Interrupted(error.to_string())
-            }
-            Err(error) => StepEvent::Failed(error.to_string()),
-        };
-        let StepEvent::Interrupted(reason) = &event else {
-            return manager.report_step(&operation, number, event);
-        };
-        tracing::debug!(%operation, number, reason, "a step was interrupted, retrying");
-        // An attempt that lasted so long has made progress.
-        let earlier = interrupted_since.filter(|_| begun.elapsed() < RETRY_TIMEOUT / 2);
-        let since = *interrupted_since.insert(earlier.unwrap_or_else(Instant::now));
-        if since.elapsed() > RETRY_TIMEOUT {
-            return manager.report_step(&operation, number, StepEvent::Failed(reason.clone()));
-        }
-        manager.report_step(&operation, number, event);
-        sleep(RETRY_INTERVAL).await;
+struct LocalLeader {
+    backend: Arc<Backend>,
+    manager: Manager,
+}
+
+#[async_trait]
+impl Leader for LocalLeader {
+    fn open_steps(&self) -> BTreeMap<(OperationId, u32), Step> {
+        self.manager.open_steps()
     }
+
+    fn is_waiting(&self, operation: &OperationId) -> bool {
+        let view = self.manager.store().view();
+        view.operation(operation)
+            .is_some_and(|operation| operation.status.waiting.is_some())
+    }
+
+    fn report(&self, operation: &OperationId, number: u32, event: StepEvent) {
+        self.manager.report_step(operation, number, event);
+    }
+
+    async fn confirmed(&self, operation: &OperationId) -> Result<Operation, Error> {
+        let cluster = self.manager.merged().await?;
+        let found = cluster
+            .view
+            .operation(operation)
+            .ok_or_else(|| Error::not_found("the operation"))?;
+        Ok(Operation::clone(found))
+    }
+
+    async fn attempt(
+        &self,
+        operation: &Operation,
+        step: &Step,
+        reporter: &Reporter,
+    ) -> Result<StepOutput, Error> {
+        let (backend, manager) = (&*self.backend, &self.manager);
+        let cluster = manager.seen();
+        let node = match &step.node {
+            Some(id) => Some(cluster.node(cluster.view.node(id).ok_or_else(unknown_board)?)),
+            None => None,
+        };
+        let mut request = StepRequest::new(
+            operation.id.clone(),
+            operation.status.step_number,
+            step.action.clone(),
+        );
+        request.registry_auth = login_for(manager, &operation.id, step);
+        if let Action::Backup(work) = &step.action {
+            let is_detached = node
+                .as_ref()
+                .is_some_and(|node| backend.is_me(node) || detaches_backups(node));
+            if !is_detached {
+                return Box::pin(backend.lead_backup_step(
+                    node.as_ref(),
+                    &cluster,
+                    operation,
+                    work,
+                    reporter,
+                ))
+                .await;
+            }
+            request.repository = Some(repository_of(&cluster, operation, work)?);
+        }
+        let Some(node) = node else {
+            return Box::pin(super::on_leader::perform(
+                manager,
+                &cluster,
+                operation,
+                &step.action,
+            ))
+            .await;
+        };
+        let events = Box::pin(ask(backend, &node, request)).await?;
+        reporter.follow(&node.description.hostname, events).await
+    }
+}
+
+/// True if the board performs backup steps by the route for steps. A board on trial may return with protocol 3 at any moment.
+fn detaches_backups(node: &Node) -> bool {
+    node.protocol() >= Protocol::V4 && !node.description.is_on_trial()
 }
 
 /// The registry login of the service whose update pulls an image. The board has the login already, as it runs the service.
@@ -85,62 +125,15 @@ fn login_for(manager: &Manager, operation: &OperationId, step: &Step) -> Option<
     own.find_map(|service| view.login_of(service))
 }
 
-/// Has a step performed, and returns its last event.
-async fn attempt(
-    backend: &Backend,
-    manager: &Manager,
-    step: &Step,
-    request: &StepRequest,
-) -> Result<StepEvent, Error> {
-    // A partitioned leader must not repeat a step that its successor has already passed.
-    let cluster = manager.merged().await?;
-    let operation = cluster
-        .operations()
-        .into_iter()
-        .find(|one| one.id == request.operation);
-    let operation = operation.ok_or_else(|| Error::not_found("the operation"))?;
-    if let Action::Backup(work) = &step.action {
-        let report =
-            |progress| manager.report_step(&request.operation, request.number, StepEvent::Progress(progress));
-        let done = backend.perform_backup_step(step.node.as_ref(), (&cluster, &operation, work), report);
-        return Box::pin(done).await.map(StepEvent::Done);
-    }
-    let Some(node) = &step.node else {
-        return Box::pin(super::on_leader::perform(
-            manager,
-            &cluster,
-            &operation,
-            &step.action,
-        ))
-        .await
-        .map(StepEvent::Done);
-    };
-    let node = cluster.view.node(node);
-    let node = node.ok_or_else(unknown_board)?;
-    let mut events = match backend.is_me(node) {
-        true => backend.perform(request.clone()).await?,
-        false => ask(backend, node, request).await?,
-    };
-    let board = &node.description.hostname;
-    while let Some(Ok(event)) = events.next().await {
-        if event.is_last() {
-            return Ok(event);
-        }
-        manager.report_step(&request.operation, request.number, event);
-    }
-    Err(Error::Unavailable(format!("the connection to {board} was lost")))
-}
-
 impl Backend {
     /// The bytes that new volumes may take on another board.
     pub(crate) async fn room_of(&self, node: &Node) -> Result<u64, Error> {
-        let request = StepRequest {
-            operation: OperationId::generate(&mut rand::rng()),
-            number: 0,
-            action: Action::Measure(Vec::new()),
-            registry_auth: None,
-        };
-        match ask(self, node, &request)
+        let request = StepRequest::new(
+            OperationId::generate(&mut rand::rng()),
+            0,
+            Action::Measure(Vec::new()),
+        );
+        match Box::pin(ask(self, node, request))
             .await?
             .fold(None, async |_, event| event.ok())
             .await
@@ -158,10 +151,26 @@ fn unknown_board() -> Error {
     Error::NotFound("the board is not in the cluster".to_owned())
 }
 
-async fn ask(backend: &Backend, node: &Node, request: &StepRequest) -> Result<Stream<StepEvent>, Error> {
-    let call = calls::perform_step(request);
+/// Has a board perform a step, and returns its events. They end early if the connection is lost.
+async fn ask(
+    backend: &Backend,
+    node: &Node,
+    request: StepRequest,
+) -> Result<BoxStream<'static, Result<StepEvent, Error>>, Error> {
+    if backend.is_me(node) {
+        return Ok(backend.perform_step(request)?.map(Ok).boxed());
+    }
+    if request.repository.is_some() && !node.is_trusted() {
+        return Err(Error::Forbidden(node.backup_refusal()));
+    }
+    let call = calls::perform_step(&request);
     let lines = backend.peers().call(Target::Node(node), call).await?;
-    Ok(Box::pin(lines.map(|line| {
-        serde_json::from_str(&line?).map_err(|error| error.to_string())
-    })))
+    Ok(tokio_stream::StreamExt::map_while(lines, Result::ok)
+        .map(|line| read_event(&line))
+        .boxed())
+}
+
+fn read_event(line: &str) -> Result<StepEvent, Error> {
+    serde_json::from_str(line)
+        .map_err(|error| Error::Internal(format!("reading a board's report on a step: {error}")))
 }

@@ -3,13 +3,11 @@
 use crate::Backend;
 use backup::copy::{Known, send};
 use bytes::Bytes;
-use fsutil::threads::ThreadPool;
 use httpd::body::whole;
 use model::StepOutput;
 use server::Error;
 use server::backend::Stream;
 use std::io::{BufWriter, Error as IoError, Write};
-use std::sync::LazyLock;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -24,9 +22,6 @@ const QUEUE: usize = 4;
 const CHUNK_SIZE: usize = 256 << 10;
 /// The timeout for getting a copy thread.
 pub(super) const THREAD_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Threads that copy: another board that stalls holds up nothing else.
-pub(super) static THREADS: LazyLock<ThreadPool> = LazyLock::new(|| ThreadPool::new("volume transfers", 4));
 
 impl Backend {
     /// Adds up the room that volumes take.
@@ -69,7 +64,7 @@ impl Backend {
         let name = volume.to_owned();
         let folder = self.on_disk(move |volumes| volumes.source_folder(&name)).await?;
         let (out, pieces) = mpsc::channel(QUEUE);
-        let thread = THREADS.acquire(THREAD_TIMEOUT).await;
+        let thread = self.transfer_threads.acquire(THREAD_TIMEOUT).await;
         thread
             .map_err(|error| Error::Unavailable(error.to_string()))?
             .spawn(move || {

@@ -1,11 +1,11 @@
 //! A board's steps in a system update.
 
-use super::steps::StepContext;
 use crate::Backend;
 use crate::backend::updates::refused;
 use appliance::slots::{self, Received};
 use bytes::Bytes;
 use containers::Cluster as _;
+use executor::StepContext;
 use fsutil::threads::run_blocking;
 use futures::{StreamExt as _, TryStreamExt as _};
 use model::{BundlePlaces, NodeId, Progress, StepOutput, SystemStep, size_in_words, url_without_secrets};

@@ -1,6 +1,6 @@
 //! Backups and restores as operations.
 
-use crate::{NodeId, ServiceId, SnapshotTag, VolumeId};
+use crate::{Hidden, NodeId, ServiceId, SnapshotTag, VolumeId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::{BTreeMap, BTreeSet};
@@ -171,7 +171,21 @@ pub struct Restore {
     pub place: BackupPlace,
 }
 
-/// A step on the backup repository. The leader asks the board by its route for backups, which boards of earlier releases have too.
+/// The repository that a [`BackupStep`] works on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct StepRepository {
+    /// Its place, as people write it. A URL may contain a password.
+    pub location: Hidden<String>,
+    /// Its key.
+    pub key: Hidden<String>,
+    /// The credentials for its server; null for a disk.
+    pub access: Hidden<serde_json::Value>,
+    /// The tags of new snapshots.
+    pub tags: Vec<String>,
+}
+
+/// A step on the backup repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum BackupStep {

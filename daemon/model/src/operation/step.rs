@@ -108,6 +108,22 @@ pub struct StepRequest {
     /// The service's login, for the pull of an app's update. It is not part of the stored step, which every role may read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registry_auth: Option<crate::Hidden<String>>,
+    /// The repository of a backup step. It is not stored either, and only trusted boards get it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repository: Option<crate::StepRepository>,
+}
+
+impl StepRequest {
+    /// A request without secrets.
+    pub fn new(operation: OperationId, number: u32, action: Action) -> Self {
+        Self {
+            operation,
+            number,
+            action,
+            registry_auth: None,
+            repository: None,
+        }
+    }
 }
 
 /// A board's report on a step.

@@ -32,6 +32,14 @@ pub enum Error {
         /// The reason.
         reason: String,
     },
+    /// The repository's board or server does not answer.
+    #[error("the backup repository at {place}: {reason}")]
+    Unreachable {
+        /// The repository.
+        place: String,
+        /// The reason.
+        reason: String,
+    },
     /// Another job or restic holds a conflicting lock.
     #[error(
         "the backup repository at {place} is locked by {holder}: try again later. A stale lock expires after 30 minutes"

@@ -31,6 +31,8 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 const PROCESSORS: usize = 2;
 /// The variable with the folder of the control group that a job moves into.
 pub const CONTROL_GROUP: &str = "BRAMBLE_JOB_CGROUP";
+/// The exit code after [`Error::Unreachable`]: `EX_TEMPFAIL` of sysexits.h.
+pub const EXIT_UNREACHABLE: u8 = 75;
 /// The weight that every container has, and the job's.
 const USUAL_WEIGHT: u32 = 100;
 const IDLE_WEIGHT: u32 = 5;

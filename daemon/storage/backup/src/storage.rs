@@ -133,7 +133,13 @@ impl Storage {
 
     pub fn list(&self, kind: Kind) -> std::result::Result<Listing, Error> {
         let listed = self.files.list(kind);
-        listed.map_err(|error| self.error(format!("listing files failed: {error}")))
+        listed.map_err(|error| {
+            let (place, reason) = (self.name.clone(), format!("listing files failed: {error}"));
+            match error.kind() {
+                io::ErrorKind::HostUnreachable => Error::Unreachable { place, reason },
+                _ => Error::Storage { place, reason },
+            }
+        })
     }
 
     /// Writes a file under the hash of its content.

@@ -1,6 +1,6 @@
 //! Work on servers: from threads that may block, and tried again where that helps.
 
-use std::io::{Error, Result};
+use std::io::{Error, ErrorKind, Result};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
@@ -53,7 +53,7 @@ impl Tries {
     /// Tries until it is done, or it is no use.
     ///
     /// # Errors
-    /// That of the last try.
+    /// That of the last try; of the kind `HostUnreachable` if the server stayed unavailable.
     pub fn run<T>(&self, work: impl AsyncFn() -> std::result::Result<T, Failure>) -> Result<T> {
         self.runtime.block_on(async {
             let (mut failures, mut first_failure) = (0, None);
@@ -70,7 +70,12 @@ impl Tries {
                 let Some(pause) = backoff(failures, elapsed, self.was_working.load(Relaxed)) else {
                     // The other requests of this job need not wait as long.
                     self.was_working.store(false, Relaxed);
-                    return Err(error);
+                    return Err(match error.kind() {
+                        ErrorKind::Other | ErrorKind::TimedOut => {
+                            Error::new(ErrorKind::HostUnreachable, error)
+                        }
+                        _ => error,
+                    });
                 };
                 failures += 1;
                 tokio::time::sleep(pause).await;

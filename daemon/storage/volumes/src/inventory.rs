@@ -66,7 +66,8 @@ impl Volumes {
         }
         // The leader may have committed these restores already. As the youngest copies, they are chosen over no other one.
         let journals = self.journals().into_values();
-        let staged = journals.filter(|journal| matches!(journal.side, Side::Restoring { staged: Some(_) }));
+        let staged =
+            journals.filter(|journal| matches!(journal.side, Side::Restoring { staged: Some(_), .. }));
         for name in staged.flat_map(|journal| journal.volumes) {
             let entry = inventory.volumes.entry(name).or_default();
             (entry.contents, entry.created_at) =

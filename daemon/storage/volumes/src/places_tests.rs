@@ -204,7 +204,7 @@ fn a_restore_replaces_a_volume_whose_disk_is_missing() {
     let (volumes, id) = (board.start(), OperationId::from("r".repeat(25)));
     volumes.hold_for_restore(&id, "db").unwrap();
     volumes
-        .stage_restore(&id, &staged(&volumes, CARD, "saved"), "db", true)
+        .stage_restore(&id, &staged(&volumes, CARD, "saved"), "db", true, "")
         .unwrap();
     volumes.settle(&id, true).unwrap();
     board.plug();

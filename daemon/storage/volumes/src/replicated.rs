@@ -19,6 +19,14 @@ impl Volumes {
         self.replicated.borrow().get(name) == Some(&VolumeMount::Mounted)
     }
 
+    /// The reason why a replicated volume is not mounted here; none if it is mounted, or is not replicated.
+    pub fn mount_obstacle(&self, name: &str) -> Option<String> {
+        match self.replicated.borrow().get(name)? {
+            VolumeMount::Mounted => None,
+            VolumeMount::Waiting(reason) => Some(reason.clone()),
+        }
+    }
+
     /// True if this board has a copy of any replicated volume.
     pub fn has_replicated(&self) -> bool {
         !self.replicated.borrow().known.is_empty()

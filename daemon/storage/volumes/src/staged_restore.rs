@@ -18,10 +18,10 @@ fn staged_name(id: &OperationId) -> String {
     format!(".restored-{id}")
 }
 
-fn journal(name: &str, staged: Option<u64>) -> Journal {
+fn journal(name: &str, staged: Option<u64>, receipt: Option<String>) -> Journal {
     Journal {
         volumes: vec![name.to_owned()],
-        side: Side::Restoring { staged },
+        side: Side::Restoring { staged, receipt },
     }
 }
 
@@ -35,7 +35,15 @@ impl Volumes {
         found.unwrap_or_else(|| self.entry(&staged_name(id)))
     }
 
-    /// Keeps containers from beginning to use the volume until [`Self::settle`]. A retry begins from nothing.
+    /// The receipt that [`Self::stage_restore`] was given, while the operation's files wait for [`Self::settle`].
+    pub fn staged_receipt(&self, id: &OperationId) -> Option<String> {
+        let Side::Restoring { staged, receipt } = self.journals().remove(id)?.side else {
+            return None;
+        };
+        receipt.filter(|_| staged.is_some() && inode(&self.staged_folder(id)) == staged)
+    }
+
+    /// Keeps containers from beginning to use the volume until [`Self::settle`]. Discards files that the operation has staged.
     ///
     /// # Errors
     /// [`VolumeError`] if another operation has the volume.
@@ -44,8 +52,8 @@ impl Volumes {
         if !self.journals().contains_key(id) {
             self.check_restorable(name)?;
         }
-        self.write_journal(id, &journal(name, None))?;
-        self.hold(id, journal(name, None));
+        self.write_journal(id, &journal(name, None, None))?;
+        self.hold(id, journal(name, None, None));
         drop(lock);
         self.abandon_restore(&self.staged_folder(id))
     }
@@ -60,6 +68,7 @@ impl Volumes {
         folder: &Path,
         name: &str,
         replace: bool,
+        receipt: &str,
     ) -> Result<(), VolumeError> {
         let stage = || {
             self.prepare_restored(folder, name)?;
@@ -75,7 +84,7 @@ impl Volumes {
                     "the restore of {name} was cancelled"
                 )));
             }
-            let staged = journal(name, inode(folder));
+            let staged = journal(name, inode(folder), Some(receipt.to_owned()));
             let moved = std::fs::rename(folder, folder.with_file_name(staged_name(id)));
             let moved = moved.and_then(|()| folder.parent().map_or(Ok(()), sync));
             moved.map_err(|error| VolumeError::Failed(format!("restore {name}: {error}")))?;
@@ -121,7 +130,8 @@ mod tests {
         volumes.hold_for_restore(id, "db").unwrap();
         std::fs::create_dir(folder.join("_data")).unwrap();
         std::fs::write(folder.join("_data/file"), content).unwrap();
-        volumes.stage_restore(id, &folder, "db", true).unwrap();
+        assert_eq!(volumes.staged_receipt(id), None);
+        volumes.stage_restore(id, &folder, "db", true, content).unwrap();
     }
 
     #[test]
@@ -137,6 +147,7 @@ mod tests {
         ] {
             stage(&restart(), &id, "an attempt that the leader has not heard of");
             stage(&restart(), &id, new);
+            assert_eq!(restart().staged_receipt(&id).as_deref(), Some(new));
             assert!(
                 restart().check_not_held("db").is_err() && restart().inventory().volumes.contains_key("db")
             );
@@ -146,6 +157,7 @@ mod tests {
         // Between the exchange and the removal of the old files.
         stage(&restart(), &id, "four");
         restart().swap_in(&restart().staged_folder(&id), "db").unwrap();
+        assert_eq!(restart().staged_receipt(&id), None);
         restart().settle(&id, true).unwrap();
         assert_eq!(content().as_deref(), Some("four"));
         assert_eq!(std::fs::read_dir(dir.path().join("volumes")).unwrap().count(), 1);

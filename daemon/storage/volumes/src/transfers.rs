@@ -47,6 +47,9 @@ pub enum Side {
     Restoring {
         /// The inode of the restored files' folder, once they are complete.
         staged: Option<u64>,
+        /// The caller's description of those files, with which it answers a repeated step.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        receipt: Option<String>,
     },
 }
 
@@ -225,7 +228,7 @@ impl Volumes {
         match (&journal.side, committed) {
             (Side::Leaving { .. }, true) => leaving.confirm()?,
             (Side::Leaving { .. }, false) => leaving.put_back()?,
-            (Side::Restoring { staged }, _) => {
+            (Side::Restoring { staged, .. }, _) => {
                 let mut names = journal.volumes.iter();
                 names.try_for_each(|name| self.settle_restore(id, name, *staged, committed))?;
             }

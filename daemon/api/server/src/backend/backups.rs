@@ -8,7 +8,7 @@ use model::{ClusterMark, Hidden, NodeId, OperationId, RestoreClusterRequest, Sav
 use serde::{Deserialize, Serialize};
 
 /// Work on a backup repository that a board is asked for.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BackupRequest {
     /// The repository's place, as people write it.
@@ -55,8 +55,9 @@ pub struct BackupRequest {
     pub tags: Vec<String>,
     /// The ID of a moment at which several boards save. Only the volumes of the apps are saved then.
     pub moment: String,
-    /// The outcome of a meeting of those boards.
-    pub meeting: Meeting,
+    /// The outcome of a barrier of those boards.
+    #[serde(rename = "Meeting")]
+    pub barrier: Barrier,
     /// The time zone of the days.
     pub zone: String,
     /// The cluster whose old snapshots are removed.
@@ -68,7 +69,7 @@ pub struct BackupRequest {
 /// A point at which the boards that save at one moment wait for each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub struct Meeting {
+pub struct Barrier {
     /// Its number, from 1.
     pub number: u32,
     /// True if files have changed on a board during its last pass.
@@ -78,7 +79,7 @@ pub struct Meeting {
 }
 
 /// Kinds of work on a backup repository.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum BackupAction {
     /// Lists its snapshots.
@@ -104,8 +105,9 @@ pub enum BackupAction {
     Folder,
     /// Removes chosen snapshots.
     Remove,
-    /// Ends a meeting. Needs no repository.
-    Meet,
+    /// Lets the board pass a barrier. Needs no repository.
+    #[serde(rename = "meet")]
+    ReleaseBarrier,
 }
 
 /// Backups of this board's volumes.
@@ -124,4 +126,20 @@ pub trait Backups: Send + Sync {
         file: &str,
         request: http::Request<Stream<Bytes>>,
     ) -> http::Response<Stream<Bytes>>;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_barrier_has_the_wire_names_of_protocol_3() {
+        let wire = br#"{"Action":"meet","Meeting":{"Number":2}}"#;
+        let request: BackupRequest = model::any_case::from_slice(wire).unwrap();
+        let sent = serde_json::to_value(&request).unwrap();
+        assert_eq!(sent["Action"], "meet");
+        assert_eq!(sent["Meeting"]["Number"], 2);
+        let read: BackupRequest = model::any_case::from_slice(sent.to_string().as_bytes()).unwrap();
+        assert_eq!(read.barrier, request.barrier);
+    }
 }

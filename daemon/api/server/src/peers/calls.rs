@@ -4,6 +4,7 @@
 
 use super::Call;
 use super::failover::Retry;
+use crate::backend::backups::BackupRequest;
 use crate::backend::{RegistryAuth, Stream};
 use crate::routes::diagnostics::BOARD_HISTORY;
 use crate::routes::images::{ListedImage, PrunedImages};
@@ -364,7 +365,7 @@ pub fn perform_step(step: &StepRequest) -> Call<Stream<String>> {
 }
 
 /// Has a node work on the backup repository. The lines report progress and results.
-pub fn backup_work(request: &Value) -> Call<Stream<String>> {
+pub fn backup_work(request: &BackupRequest) -> Call<Stream<String>> {
     Call::new(Method::POST, BACKUP_WORK_ROUTE)
         .body(request)
         .lines(MAX_LINE)

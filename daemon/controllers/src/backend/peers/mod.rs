@@ -41,7 +41,7 @@ impl Peers for Backend {
             Target::Leader => None,
             Target::Node(node) => Some(node),
         };
-        // Checked here because the leader's steps, clients of all releases and relayed workers all pass this point.
+        // Checked here because the leader, clients and relayed workers all pass this point. The runner checks the steps that carry the key.
         if let Some(node) = node
             && request.uri().path().ends_with(model::BACKUP_WORK_ROUTE)
             && !node.is_trusted()

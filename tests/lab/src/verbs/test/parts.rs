@@ -228,8 +228,10 @@ pub const SECOND_TIER: [&Part; 35] = [
         paths: &[&[
             "daemon/clients/cli/src/backup",
             "daemon/clients/workflows/src/backup",
+            "daemon/cluster/executor",
             "daemon/cluster/plan/src/operations",
             "daemon/controllers/src/backups",
+            "daemon/controllers/src/operations",
             "daemon/storage/backup",
             "tests/e2e/tests/backup",
             "tests/e2e/tests/fire",

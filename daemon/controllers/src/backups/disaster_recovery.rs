@@ -5,9 +5,9 @@
 //! ```
 //! Nothing changes before the fourth step.
 
+use super::Repository;
 use super::cluster::{FORMATS, IMAGES, empty};
 use super::process::run_quietly;
-use super::{HEAVY, Repository};
 use crate::Backend;
 use backup::Restored;
 use backup::job::Work;
@@ -54,9 +54,7 @@ impl Backend {
         &self,
         request: RestoreClusterRequest,
     ) -> Result<OperationId, Error> {
-        let _turn = HEAVY
-            .try_acquire()
-            .map_err(|_| Error::Conflict(super::BUSY.to_owned()))?;
+        let _slot = self.backup_slot.try_acquire()?;
         let state = self.node.config.state_dir.clone();
         let mut others = self.members().await.unwrap_or_default();
         others.retain(|node| request.others.contains(&node.id) && !self.is_me(node));
