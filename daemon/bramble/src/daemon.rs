@@ -72,9 +72,15 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
     let life = Life::open(own.clone(), addresses, board, inputs)?;
     let node = life.node().clone();
 
-    let backend = Backend::open(&config, node, opened.runtime, opened.engine, history).await;
+    let backend = Backend::open(&config, node, opened.runtime, history).await;
     let ended = CancellationToken::new();
-    sockets.serve(backend.clone(), &mut tasks, &shutdown, ended.clone());
+    sockets.serve(
+        backend.clone(),
+        opened.engine,
+        &mut tasks,
+        &shutdown,
+        ended.clone(),
+    );
     let parts = loops::Parts {
         sensors,
         addresses: watcher,

@@ -5,23 +5,22 @@
 //! | [`upkeep`], [`loops`] | the loops that run without a request, and what wakes them |
 //! | `alerts` | sends alerts, with a leader or without |
 //! | `operations`, `backups` | perform the steps that the leader's plan names |
-//! | `backend` | answers the Engine API, as its [`server::Backend`] |
+//! | `access` | reaches the store, other boards and volumes, for all of these and for the crate `adapter` |
 //!
 //! This crate must not know routes or arguments.
 
+mod access;
 mod alerts;
-mod backend;
 mod backups;
 mod lines;
 pub mod loops;
 mod operations;
 pub mod upkeep;
 
-pub use backend::{ForwardedRequests, ImagesService};
+pub use access::{ImagesService, NOT_A_MANAGER, NoManager, updates};
 
-use backend::images_client::ClusterImages;
-use backend::worker::CachedClusterInfo;
-use backend::{conditions, diagnostics};
+use access::conditions;
+use access::images_client::ClusterImages;
 use exec::events::EventLog;
 use executor::BackupSlot;
 use fsutil::threads::ThreadPool;
@@ -45,15 +44,11 @@ pub struct Backend {
     /// The board's containers and images.
     pub runtime: Runtime,
     /// The board's data disks.
-    disks: disks::Disks,
+    pub disks: disks::Disks,
     /// Volumes of disks whose names are taken on this board, each after the name of its disk.
     disk_conflicts: watch::Sender<Vec<(String, String)>>,
-    /// The agent's engine, which describes the board.
-    engine: exec::Engine,
     /// The last events of the cluster.
-    cluster_events: Arc<EventLog>,
-    /// The leader's last answer about the cluster, on a worker.
-    cluster_info: CachedClusterInfo,
+    pub cluster_events: Arc<EventLog>,
     /// Tells the leader's alerts that a user has tested the targets, and may have mended one.
     alerts_tested: tokio::sync::Notify,
     /// The alerts' log of this board as a leader.
@@ -63,7 +58,7 @@ pub struct Backend {
     /// The Engine API's socket, by which jobs of backups reach other boards.
     api_socket: std::path::PathBuf,
     /// The usage of the data partition, in percent, above which unused images are removed; 0 disables that.
-    image_cleanup: u8,
+    pub image_cleanup: u8,
     /// The name servers for the time in which the cluster's own is down.
     fallback_dns: Vec<std::net::IpAddr>,
     /// The interface that the card's `[network]` names.
@@ -78,16 +73,12 @@ pub struct Backend {
     transfer_threads: ThreadPool,
     /// Limits concurrent work on volumes, so that other parts of the daemon get to the card.
     volume_requests: Arc<Semaphore>,
-    /// Admits one measurement of all volumes at a time: clients that poll would otherwise block all other volume requests.
-    measuring: Arc<Semaphore>,
     /// The history on this board's card.
-    history: Arc<History>,
-    /// Limits the reads of the history, and the checkups, to one each.
-    turns: diagnostics::Turns,
+    pub history: Arc<History>,
     /// Written by the task that feeds the hardware watchdog.
     pub watchdog: watch::Sender<model::WatchdogStatus>,
     /// When the LED stops blinking to identify this board.
-    blinking: watch::Sender<Option<Instant>>,
+    pub blinking: watch::Sender<Option<Instant>>,
 }
 
 impl Backend {
@@ -96,7 +87,6 @@ impl Backend {
         config: &node::settings::Config,
         node: Arc<Node>,
         runtime: Runtime,
-        engine: exec::Engine,
         history: Arc<History>,
     ) -> Arc<Self> {
         let disks = disks::Disks::open(disks::Config {
@@ -113,9 +103,7 @@ impl Backend {
             this: this.clone(),
             node,
             runtime,
-            engine,
             cluster_events: Arc::new(EventLog::with_limit(MAX_EVENTS)),
-            cluster_info: CachedClusterInfo::default(),
             alerts_tested: tokio::sync::Notify::new(),
             alert_logs: tokio::sync::Mutex::default(),
             condition_cache: conditions::Cache::default(),
@@ -128,9 +116,7 @@ impl Backend {
             barriers: backups::Barriers::default(),
             transfer_threads: ThreadPool::new("volume transfers", 4),
             volume_requests: Arc::new(Semaphore::new(4)),
-            measuring: Arc::new(Semaphore::new(1)),
             history,
-            turns: diagnostics::Turns::default(),
             watchdog: watch::Sender::default(),
             blinking: watch::Sender::default(),
         });

@@ -150,7 +150,6 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "backup",
             "containers",
             "controlapi",
-            "discovery",
             "disks",
             "drbd",
             "exec",
@@ -163,9 +162,32 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "model",
             "node",
             "notifier",
+            "rpc",
+            "runtime",
+            "server",
+            "spec",
+            "volumes",
+        ],
+    ),
+    (
+        "adapter",
+        &[
+            "acme",
+            "appliance",
+            "backup",
+            "containers",
+            "controlapi",
+            "controllers",
+            "discovery",
+            "exec",
+            "fsutil",
+            "history",
+            "httpd",
+            "manager",
+            "model",
+            "node",
             "pki",
             "resolver",
-            "rpc",
             "runtime",
             "server",
             "sources",
@@ -221,8 +243,9 @@ pub const CLIENTS: [&str; 5] = ["cli", "web", "workflows", "apps", "client"];
 pub const UNSEEN_BY_CLIENTS: [&str; 6] = ["server", "controlapi", "plan", "state", "cli", "web"];
 
 /// Crates and libraries that stand behind one mechanism, each with the only crates of the daemon that may depend on it.
-pub const OWNED: [(&str, &[&str]); 6] = [
-    ("controllers", &["bramble"]),
+pub const OWNED: [(&str, &[&str]); 7] = [
+    ("adapter", &["bramble"]),
+    ("controllers", &["adapter", "bramble"]),
     ("hyper", &["client", "httpd", "builder", "proxy"]),
     ("lettre", &["notifier"]),
     ("mdns-sd", &["discovery"]),

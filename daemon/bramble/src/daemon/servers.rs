@@ -2,6 +2,7 @@
 
 use super::web_page::WebPage;
 use crate::tcp;
+use adapter::{Adapter, ForwardedRequests};
 use anyhow::Context as _;
 use builder::Builder;
 use controllers::Backend;
@@ -59,6 +60,7 @@ impl Sockets {
     pub fn serve(
         self,
         backend: Arc<Backend>,
+        engine: exec::Engine,
         tasks: &mut Tasks,
         shutdown: &CancellationToken,
         ended: CancellationToken,
@@ -66,8 +68,9 @@ impl Sockets {
         let node = backend.node.clone();
         let images = backend.runtime.images().clone();
         let registries = images.registries().clone();
-        let builder = Builder::new(backend.clone(), images, self.buildkit, registries);
-        let router = server::router_with(backend.clone(), Arc::new(builder.clone()));
+        let adapter = Arc::new(Adapter::new(backend.clone(), engine));
+        let builder = Builder::new(adapter.clone(), images, self.buildkit, registries);
+        let router = server::router_with(adapter.clone(), Arc::new(builder.clone()));
         builder.set_engine_api(&router);
         let idle = builder.clone().stop_when_idle(shutdown.clone());
         tasks.spawn_optional("BuildKit", idle);
@@ -83,7 +86,7 @@ impl Sockets {
             author: Some(format!("the socket of {}", node.config.hostname)),
             ..Client::local()
         };
-        let local = server::for_client(server::router_with(backend.clone(), Arc::new(builder)), owner);
+        let local = server::for_client(server::router_with(adapter, Arc::new(builder)), owner);
         tasks.spawn("Engine API", httpd::serve(self.api, local, shutdown.clone()));
         let tls = Arc::new(tcp::BoardTls::default());
         let certifying = tcp::certify(node.clone(), tls.clone(), shutdown.clone());
@@ -114,7 +117,7 @@ fn serve_boards(
         node.standby.clone(),
         node.callers.clone(),
         Arc::new(JoinRequests(node.clone())),
-        Arc::new(controllers::ForwardedRequests { router, backend }),
+        Arc::new(ForwardedRequests { router, backend }),
     )
     .add_service(IntroductionService::server(node.clone()))
     .add_service(PathsServer::new(node::paths::ProbeService).max_decoding_message_size(4 << 10))

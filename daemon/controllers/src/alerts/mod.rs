@@ -13,7 +13,7 @@ use server::Error;
 
 impl Backend {
     /// Sends a test to the target with this name, or to all targets and the ping's server at once.
-    pub(crate) async fn send_test_alerts(&self, only: Option<&str>) -> Result<Vec<TestResult>, Error> {
+    pub async fn send_test_alerts(&self, only: Option<&str>) -> Result<Vec<TestResult>, Error> {
         let spec = alerts::spec(&self.manager()?.merged().await?.view);
         let message = alerts::test_message(&spec);
         let mut tests = Vec::new();

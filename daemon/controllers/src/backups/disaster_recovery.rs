@@ -50,10 +50,11 @@ fn restart() {
 }
 
 impl Backend {
-    pub(super) async fn begin_cluster_restore(
-        &self,
-        request: RestoreClusterRequest,
-    ) -> Result<OperationId, Error> {
+    /// Makes this board the manager of a saved cluster, and restarts its daemon. Returns the operation that restores the rest.
+    ///
+    /// # Errors
+    /// If the backup can't be used, or the boards lack room. Nothing has changed then.
+    pub async fn begin_cluster_restore(&self, request: RestoreClusterRequest) -> Result<OperationId, Error> {
         let _slot = self.backup_slot.try_acquire()?;
         let state = self.node.config.state_dir.clone();
         let mut others = self.members().await.unwrap_or_default();
@@ -182,7 +183,8 @@ impl Backend {
         )))
     }
 
-    pub(super) fn rejoin_when_announced(&self, manager: NodeId) {
+    /// Gives up this board's cluster, once the restored manager can be joined.
+    pub fn rejoin_when_announced(&self, manager: NodeId) {
         let (mut peers, state) = (self.node.peers.clone(), self.node.config.state_dir.clone());
         tokio::spawn(async move {
             // Boards that started over any earlier could found another cluster together.

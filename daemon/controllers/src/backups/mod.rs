@@ -1,4 +1,4 @@
-//! Backups of this board's volumes, and a repository on a disk of this board.
+//! Backups of this board's volumes.
 //!
 //! ```text
 //!  on_board, on_leader: the steps of operations ── requests, answer: to and from their work
@@ -31,18 +31,16 @@ pub(crate) use requests::repository_of;
 
 use super::Backend;
 use super::lines::lines;
-use async_trait::async_trait;
-use backup::folder::Folder;
 use backup::job::{Job, Work};
 use backup::place::{Access, Location, Place, Way, without_password};
 use backup::{Depth, Retention};
 use bytes::Bytes;
 use containers::Cluster as _;
-use model::{Node, NodeId, OperationId, RestoreClusterRequest};
+use model::Node;
 use serde_json::{Value, json};
 use server::Error;
 use server::backend::Stream;
-use server::backend::backups::{BackupAction, BackupRequest, Backups};
+use server::backend::backups::{BackupAction, BackupRequest};
 
 /// The repository that a request names.
 struct Repository {
@@ -125,9 +123,12 @@ fn upkeep(request: BackupRequest) -> Work {
     }
 }
 
-#[async_trait]
-impl Backups for Backend {
-    async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error> {
+impl Backend {
+    /// Starts a job, which ends when its output is dropped.
+    ///
+    /// # Errors
+    /// If the request is invalid, or another job has the board's slot and the request does not queue.
+    pub async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error> {
         if request.action == BackupAction::ReleaseBarrier {
             self.barriers.release(&request.moment, request.barrier);
             return Ok(Box::pin(futures::stream::empty()));
@@ -187,22 +188,5 @@ impl Backups for Backend {
                 }))
             }
         }
-    }
-
-    async fn restore_cluster(&self, request: RestoreClusterRequest) -> Result<OperationId, Error> {
-        self.begin_cluster_restore(request).await
-    }
-
-    fn rejoin(&self, manager: NodeId) {
-        self.rejoin_when_announced(manager);
-    }
-
-    async fn serve_repository(
-        &self,
-        folder: &str,
-        file: &str,
-        request: http::Request<Stream<Bytes>>,
-    ) -> http::Response<Stream<Bytes>> {
-        backup::server::answer(Folder::new(folder), file, request).await
     }
 }

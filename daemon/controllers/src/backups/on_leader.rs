@@ -14,7 +14,7 @@ use httpd::body;
 use model::{BackupStep, Node, NodeId, Operation, OperationId, Progress, Save, StepOutput};
 use server::Error;
 use server::backend::Stream;
-use server::backend::backups::{BackupAction, BackupRequest, Backups as _, Barrier};
+use server::backend::backups::{BackupAction, BackupRequest, Barrier};
 use server::peers::{Target, calls};
 
 impl Backend {
@@ -75,7 +75,7 @@ impl Backend {
                 .call(Target::Node(node), calls::backup_work(&request))
                 .await;
         }
-        let answer = self.work_on_backups(request).await?;
+        let answer = Box::pin(self.work_on_backups(request)).await?;
         Ok(body::lines(answer, calls::MAX_LINE))
     }
 

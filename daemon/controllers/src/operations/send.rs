@@ -53,11 +53,7 @@ impl Backend {
     }
 
     /// Sends what has changed in a volume since another board got what it `has`.
-    pub(super) async fn send_changes(
-        &self,
-        volume: &str,
-        has: Stream<Bytes>,
-    ) -> Result<Stream<Bytes>, Error> {
+    pub async fn send_changes(&self, volume: &str, has: Stream<Bytes>) -> Result<Stream<Bytes>, Error> {
         model::check_volume_name(volume).map_err(Error::Invalid)?;
         let has = whole(has, MAX_LIST).await?;
         let known = Known::from_bytes(&has).map_err(|error| Error::Invalid(error.to_string()))?;

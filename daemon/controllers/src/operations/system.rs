@@ -1,7 +1,7 @@
 //! A board's steps in a system update.
 
 use crate::Backend;
-use crate::backend::updates::refused;
+use crate::access::updates::refused;
 use appliance::slots::{self, Received};
 use bytes::Bytes;
 use containers::Cluster as _;

@@ -42,7 +42,7 @@ pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs)
 
 impl Backend {
     /// Asks a service's registry for the digest of its tag, with the service's login.
-    pub(crate) async fn check_tag(&self, manager: &Manager, service: &Service) {
+    pub async fn check_tag(&self, manager: &Manager, service: &Service) {
         let image = service.spec.image();
         let Some((tag, _)) = tag_and_digest(image) else {
             return;

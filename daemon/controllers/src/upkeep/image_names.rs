@@ -1,7 +1,7 @@
 //! The way from a board to the image names in the store, and the loop that makes the board's records follow them.
 
 use crate::Backend;
-use crate::backend::images_client::ClusterImages;
+use crate::access::images_client::ClusterImages;
 use async_trait::async_trait;
 use controlapi::Request;
 use images::NameStore;
@@ -27,7 +27,7 @@ impl Backend {
     ///
     /// # Errors
     /// 503 unless this node leads a quorum; others if the change is refused.
-    pub(crate) async fn image_names_as_leader(
+    pub async fn image_names_as_leader(
         &self,
         node: NodeId,
         change: Option<NameChange>,

@@ -3,11 +3,11 @@
 //! The URL names the latest release's bundle. RAUC reads only its signed manifest, so a server can't announce what the boards would refuse.
 
 use crate::Backend;
+use crate::access::updates::{manifest, refused};
 use containers::Cluster as _;
 use manager::Manager;
 use model::{BundleManifest, Node};
 use node::loop_inputs::Inputs;
-use server::backend::updates::Updates as _;
 use server::peers::{Target, calls};
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,13 @@ pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs)
 
 async fn ask(backend: &Backend, board: &Node, url: &str) -> Result<BundleManifest, String> {
     let found = match backend.is_me(board) {
-        true => backend.bundle_manifest(url).await,
+        true => backend
+            .node
+            .installer
+            .look(url)
+            .await
+            .map(manifest)
+            .map_err(refused),
         false => {
             backend
                 .peers()

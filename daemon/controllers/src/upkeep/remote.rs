@@ -7,7 +7,6 @@ use manager::Manager;
 use model::remote::AddressRecord;
 use model::{Backoff, Timestamp};
 use node::loop_inputs::Inputs;
-use server::Backend as _;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +25,8 @@ pub async fn note_contacts(backend: Arc<Backend>, manager: Manager, mut inputs: 
         let has_devices = !remote::devices(&manager.store().view()).is_empty();
         inputs.changed_or(has_devices.then_some(CONTACTS_INTERVAL)).await;
         if has_devices && manager.leads() {
-            record(&manager, RemoteChange::Contacts(backend.device_contacts().await)).await;
+            let contacts = Box::pin(backend.contacts_of_holder()).await.unwrap_or_default();
+            record(&manager, RemoteChange::Contacts(contacts)).await;
         }
     }
 }

@@ -16,7 +16,7 @@ use model::{ContextRequest, DiscoverySource};
 pub use requests::{InitRequest, JoinRequest, Swarm, UnlockRequest};
 
 use crate::Error;
-use crate::peers::Peers;
+use crate::peers::Member;
 use async_trait::async_trait;
 use backups::Backups;
 use diagnostics::Diagnostics;
@@ -36,7 +36,7 @@ pub type RegistryAuth = Hidden<String>;
 /// Everything that the Engine API needs from the rest of the daemon. The store is read and changed through [`containers::Cluster`].
 #[async_trait]
 pub trait Backend:
-    Peers + containers::Cluster + Swarm + Diagnostics + Hardware + Updates + Backups + Operations + files::Files
+    Member + Swarm + Diagnostics + Hardware + Updates + Backups + Operations + files::Files
 {
     /// This board's containers and images.
     fn runtime(&self) -> Arc<dyn LocalRuntime>;

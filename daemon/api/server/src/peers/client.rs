@@ -1,8 +1,8 @@
 //! The client for the daemon's own requests to other nodes.
 
-use super::{Call, IdempotencyKey, Target, Unanswered};
+use super::{Call, IdempotencyKey, Member, Target, Unanswered};
 use crate::Error;
-use crate::backend::{Backend, Stream};
+use crate::backend::Stream;
 use axum::Json;
 use axum::http::Request;
 use axum::response::{IntoResponse as _, Response};
@@ -16,7 +16,7 @@ use std::time::Duration;
 
 /// Sends [`Call`]s.
 #[derive(Clone, Copy)]
-pub struct PeerClient<'a>(pub &'a dyn Backend);
+pub struct PeerClient<'a>(pub &'a dyn Member);
 
 impl PeerClient<'_> {
     /// Sends a call to another node, and returns its reply. A call to the leader follows failovers.

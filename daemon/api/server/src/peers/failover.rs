@@ -5,8 +5,8 @@
 //!
 //! Requests to a particular node are not retried, as no other node can take over.
 
-use super::{Forwarded, IdempotencyKey, PeerClient, Place, Target, Unanswered, calls};
-use crate::{Backend, Error};
+use super::{Forwarded, IdempotencyKey, Member, PeerClient, Place, Target, Unanswered, calls};
+use crate::Error;
 use axum::http::{HeaderValue, Method, Request, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
@@ -151,7 +151,7 @@ pub(crate) fn is_for_leader(request: &axum::extract::Request) -> bool {
 
 /// The receiver's side of a request to the leader: answers the request, or tells the sender that this node does not lead.
 pub async fn answer_as_leader<F: Future<Output = Response>>(
-    backend: &dyn Backend,
+    backend: &dyn Member,
     request: axum::extract::Request,
     handler: impl FnOnce(axum::extract::Request) -> F,
 ) -> Response {

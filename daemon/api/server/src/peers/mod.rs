@@ -77,6 +77,11 @@ pub trait Peers: Send + Sync {
     ) -> Result<Response<Stream<Bytes>>, Unanswered>;
 }
 
+/// What [`PeerClient`] needs of a node: the transport, and the list of the other nodes.
+pub trait Member: Peers + containers::Cluster {}
+
+impl<T: Peers + containers::Cluster> Member for T {}
+
 /// Marks a request that came from another node. It is about this node alone, or about the cluster if this node leads.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Forwarded;

@@ -1,9 +1,10 @@
 //! The filter in the setting `log`.
 
 /// Crates and modules of earlier releases that a filter may name, and where their code is today. Code that was split has several rows.
-const MOVED: [(&str, &str); 21] = [
+const MOVED: [(&str, &str); 27] = [
+    ("backend", "adapter"),
     ("backend", "controllers"),
-    ("backend", "controllers::backend"),
+    ("backend", "controllers::access"),
     ("backend", "controllers::upkeep"),
     ("bramble_api", "bramble_server::routes"),
     ("bramble_apiserver", "bramble_server"),
@@ -21,6 +22,11 @@ const MOVED: [(&str, &str); 21] = [
     ("bramble_server::http", "bramble_httpd"),
     ("bramble_swarmapi", "bramble_server::routes::swarm"),
     ("bramble_wire", "bramble_rpc"),
+    ("controllers", "adapter"),
+    ("controllers", "bramble_executor"),
+    ("controllers", "controllers"),
+    ("controllers::backend", "adapter"),
+    ("controllers::backend", "controllers::access"),
     ("slots", "appliance::slots"),
     ("statedir", "node::statedir"),
 ];
@@ -62,7 +68,7 @@ mod tests {
             ("bramble_server=debug", "bramble_httpd=debug"),
             ("bramble_server::http::tls=trace", "bramble_httpd::tls=trace"),
             ("backend::alerts=debug", "controllers::alerts=debug"),
-            ("backend::peers=debug", "controllers::backend::peers=debug"),
+            ("backend::peers=debug", "controllers::access::peers=debug"),
         ] {
             let filter = current_log_filter(old);
             assert!(filter.split(',').any(|directive| directive == new), "{filter}");

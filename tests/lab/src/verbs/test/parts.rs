@@ -228,6 +228,7 @@ pub const SECOND_TIER: [&Part; 35] = [
         paths: &[&[
             "daemon/clients/cli/src/backup",
             "daemon/clients/workflows/src/backup",
+            "daemon/adapter/src/backups.rs",
             "daemon/cluster/executor",
             "daemon/cluster/plan/src/operations",
             "daemon/controllers/src/backups",
@@ -253,6 +254,7 @@ pub const SECOND_TIER: [&Part; 35] = [
                 "daemon/clients/cli/src/doctor",
                 "daemon/clients/web",
                 "daemon/controllers",
+                "daemon/adapter",
                 "daemon/engine/images",
                 "daemon/engine/registry",
                 "daemon/hardware",
@@ -280,7 +282,7 @@ pub const SECOND_TIER: [&Part; 35] = [
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/web",
-            "daemon/controllers/src/backend/files.rs",
+            "daemon/adapter/src/files.rs",
             "daemon/controllers/src/operations/import.rs",
             "daemon/fsutil/src/file_tree",
             "daemon/model/src/condition",
@@ -333,6 +335,7 @@ pub const SECOND_TIER: [&Part; 35] = [
                 "daemon/cluster",
                 "daemon/storage",
                 "daemon/controllers",
+                "daemon/adapter",
                 "tests/lab/src/verbs/upgrade",
             ],
         ],

@@ -1,6 +1,6 @@
 //! Streams the files of this board's volumes, piece by piece.
 
-use crate::Backend;
+use crate::Adapter;
 use async_trait::async_trait;
 use bytes::Bytes;
 use fsutil::threads::run_blocking;
@@ -20,29 +20,29 @@ const PIECE: usize = 512 << 10;
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[async_trait]
-impl Files for Backend {
+impl Files for Adapter {
     async fn list_files(&self, volume: &str, options: ListOptions) -> Result<FileListing, Error> {
-        let files = self.runtime.volumes().files(volume).await?;
+        let files = self.backend.runtime.volumes().files(volume).await?;
         files
             .with(move |tree| tree.list(&options.path, options.after.as_deref(), &options.search))
             .await
     }
 
     async fn list_partition(&self, partition: &str, options: ListOptions) -> Result<FileListing, Error> {
-        let tree = self.disks.read_partition(partition).await?;
+        let tree = self.backend.disks.read_partition(partition).await?;
         let listed =
             run_blocking(move || tree.list(&options.path, options.after.as_deref(), &options.search));
         listed.await.map_err(Error::internal)?
     }
 
     async fn change_files(&self, volume: &str, change: FileChange) -> Result<(), Error> {
-        let files = self.runtime.volumes().files(volume).await?;
+        let files = self.backend.runtime.volumes().files(volume).await?;
         files.with(move |tree| tree.change(&change)).await
     }
 
     async fn read_file(&self, volume: &str, path: &str) -> Result<(u64, Stream<Bytes>), Error> {
         let (files, path) = (
-            self.runtime.volumes().files(volume).await?,
+            self.backend.runtime.volumes().files(volume).await?,
             Arc::<str>::from(path),
         );
         let own = path.clone();
@@ -61,7 +61,10 @@ impl Files for Backend {
         upload: FileUpload,
         mut body: Stream<Bytes>,
     ) -> Result<UploadStatus, Error> {
-        let (files, upload) = (self.runtime.volumes().files(volume).await?, Arc::new(upload));
+        let (files, upload) = (
+            self.backend.runtime.volumes().files(volume).await?,
+            Arc::new(upload),
+        );
         let own = upload.clone();
         let status = files.with(move |tree| tree.begin_upload(&own)).await?;
         let Some(mut offset) = upload.offset.filter(|_| !status.is_done) else {

@@ -1,9 +1,9 @@
 //! `docker swarm init`, `join`, `leave` and `unlock`: commands to the node's state machine.
 
-use super::leader::NoManager;
-use crate::Backend;
+use crate::Adapter;
 use async_trait::async_trait;
 use controlapi::{cluster, subnets};
+use controllers::NoManager;
 use model::Hidden;
 use node::LocalNodeState;
 use node::asked_addresses::{self, NodeAddresses};
@@ -16,15 +16,15 @@ use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
 #[async_trait]
-impl Swarm for Backend {
+impl Swarm for Adapter {
     async fn init(&self, request: InitRequest) -> Result<String, Error> {
-        let port = self.node.config.listen.port();
+        let port = self.backend.node.config.listen.port();
         let advertise = asked_addresses::read("advertise", &request.advertise_addr, port)?;
         // Advertise the permanent port, even if the node also listens on another.
         let advertise = advertise.map(|asked| SocketAddr::new(asked.ip(), port));
         let here = NodeAddresses {
-            listen: self.node.config.listen,
-            address: Some(advertise.unwrap_or_else(|| self.node.address()).ip()),
+            listen: self.backend.node.config.listen,
+            address: Some(advertise.unwrap_or_else(|| self.backend.node.address()).ip()),
         };
         let also = here.check(
             &request.listen_addr,
@@ -33,7 +33,7 @@ impl Swarm for Backend {
         )?;
         asked_addresses::check_data_path_port(request.data_path_port)?;
         // Outside of a cluster the flag has no effect, as in Docker.
-        if request.force_new_cluster && *self.node.state.borrow() == LocalNodeState::Active {
+        if request.force_new_cluster && *self.backend.node.state.borrow() == LocalNodeState::Active {
             return self
                 .command(|done| Command::ForceNewCluster {
                     advertise,
@@ -42,7 +42,7 @@ impl Swarm for Backend {
                 })
                 .await;
         }
-        let mut spec = self.node.config.cluster_spec(request.spec);
+        let mut spec = self.backend.node.config.cluster_spec(request.spec);
         if request.auto_lock_managers {
             spec.encryption_config.auto_lock_managers = Some(true);
         }
@@ -50,7 +50,7 @@ impl Swarm for Backend {
         let mut pools = request.default_addr_pool.unwrap_or_default();
         subnets::pools(&pools, request.subnet_size).map_err(Error::with_grpc_prefix)?;
         if pools.is_empty() {
-            pools.extend(self.node.config.address_pool.clone());
+            pools.extend(self.backend.node.config.address_pool.clone());
         }
         let init = Init {
             advertise,
@@ -66,7 +66,7 @@ impl Swarm for Backend {
 
     async fn join(&self, request: JoinRequest) -> Result<(), Error> {
         let here = NodeAddresses {
-            listen: self.node.config.listen,
+            listen: self.backend.node.config.listen,
             address: self.known_by(&request.remote_addrs).await,
         };
         let also = here.check(
@@ -84,8 +84,8 @@ impl Swarm for Backend {
     }
 
     async fn unlock(&self, key: Hidden<String>) -> Result<(), Error> {
-        if *self.node.state.borrow() != LocalNodeState::Locked {
-            self.manager()?;
+        if *self.backend.node.state.borrow() != LocalNodeState::Locked {
+            self.backend.manager()?;
             return Err(Error::Conflict("swarm is not locked".to_owned()));
         }
         let key = key
@@ -96,13 +96,18 @@ impl Swarm for Backend {
     }
 
     async fn ensure_store(&self) -> Result<(), Error> {
-        if *self.node.state.borrow() != LocalNodeState::Inactive {
+        if *self.backend.node.state.borrow() != LocalNodeState::Inactive {
             return Ok(());
         }
         let stopping = || Error::Unavailable("the daemon is stopping".to_owned());
         let (done, answer) = oneshot::channel();
         // Wait for room in the queue: docker compose sends concurrent requests.
-        let sent = self.node.commands.send(Command::StartStandalone(done)).await;
+        let sent = self
+            .backend
+            .node
+            .commands
+            .send(Command::StartStandalone(done))
+            .await;
         sent.map_err(|_| stopping())?;
         answer.await.map_err(|_| stopping())?
     }
@@ -112,17 +117,17 @@ impl Swarm for Backend {
     }
 
     fn in_swarm(&self) -> Result<(), Error> {
-        match *self.node.state.borrow() {
+        match *self.backend.node.state.borrow() {
             LocalNodeState::Standalone => Err(NoManager::NotInSwarm.into()),
             _ => Ok(()),
         }
     }
 }
 
-impl Backend {
+impl Adapter {
     /// The source address of connections to the managers at `remotes`; none without a route.
     async fn known_by(&self, remotes: &[String]) -> Option<IpAddr> {
-        let listen = self.node.listen().ip();
+        let listen = self.backend.node.listen().ip();
         if !listen.is_unspecified() {
             return Some(listen);
         }
@@ -134,7 +139,7 @@ impl Backend {
     /// Binds an additional address, unless the board is a member and will refuse the request anyway.
     async fn listen_also(&self, at: Option<SocketAddr>) -> Result<Option<Arc<TcpListener>>, Error> {
         let in_swarm = {
-            let kept = self.node.membership.borrow();
+            let kept = self.backend.node.membership.borrow();
             kept.member && !kept.standalone
         };
         match at.filter(|_| !in_swarm) {
@@ -148,7 +153,8 @@ impl Backend {
         let stopping =
             || Error::Unavailable("the daemon is busy with another command, or is stopping".to_owned());
         let (done, answer) = oneshot::channel();
-        self.node
+        self.backend
+            .node
             .commands
             .try_send(command(done))
             .map_err(|_| stopping())?;

@@ -1,4 +1,4 @@
-//! The Engine API's access to the managers' store.
+//! A board's access to the managers' store.
 
 use crate::Backend;
 use async_trait::async_trait;

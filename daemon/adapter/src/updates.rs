@@ -1,9 +1,10 @@
 //! Installing images, as the API asks for it.
 
-use crate::Backend;
+use crate::Adapter;
 use appliance::slots::Progress;
 use async_trait::async_trait;
 use bytes::Bytes;
+use controllers::updates::{manifest, refused};
 use futures::TryStreamExt as _;
 use model::BundleManifest;
 use server::Error;
@@ -15,26 +16,16 @@ use tokio_util::io::ReaderStream;
 
 const CHUNK_SIZE: usize = 256 << 10;
 
-pub(crate) fn refused(error: appliance::slots::Error) -> Error {
-    let text = error.to_string();
-    match error {
-        appliance::slots::Error::Refused(_) => Error::Unimplemented(text),
-        appliance::slots::Error::Busy(_) => Error::Conflict(text),
-        appliance::slots::Error::Bundle(_) => Error::Invalid(text),
-        appliance::slots::Error::File { .. } | appliance::slots::Error::Program(_) => Error::Internal(text),
-    }
-}
-
 #[async_trait]
-impl Updates for Backend {
+impl Updates for Adapter {
     async fn install(&self, bundle: Source) -> Result<Stream<Step>, Error> {
-        let installer = &self.node.installer;
+        let installer = &self.backend.node.installer;
         let received = match bundle {
             Source::Sent(size, bundle) => installer.receive(size, bundle).await,
             Source::Remote { url, version } => installer.stream(&url, version).await,
         };
         let received = received.map_err(refused)?;
-        let member = self.node.membership.borrow().member;
+        let member = self.backend.node.membership.borrow().member;
         let (out, steps) = mpsc::channel(64);
         // Continues if the client disconnects, so that a slot is not left half-written.
         tokio::spawn(async move {
@@ -56,31 +47,35 @@ impl Updates for Backend {
     }
 
     async fn bundle_manifest(&self, url: &str) -> Result<BundleManifest, Error> {
-        self.node.installer.look(url).await.map(manifest).map_err(refused)
+        self.backend
+            .node
+            .installer
+            .look(url)
+            .await
+            .map(manifest)
+            .map_err(refused)
     }
 
     async fn keep_bundle(&self, size: Option<u64>, bundle: Stream<Bytes>) -> Result<BundleManifest, Error> {
-        let received = self.node.installer.receive(size, bundle).await.map_err(refused)?;
+        let received = self
+            .backend
+            .node
+            .installer
+            .receive(size, bundle)
+            .await
+            .map_err(refused)?;
         let bundle = received.verify().await.map_err(refused)?;
         received.keep();
         Ok(manifest(bundle))
     }
 
     async fn kept_bundle(&self) -> Result<Stream<Bytes>, Error> {
-        let file = tokio::fs::File::open(self.node.installer.paths().bundle()).await;
+        let file = tokio::fs::File::open(self.backend.node.installer.paths().bundle()).await;
         let file = file.map_err(|_| {
             Error::NotFound("this board has restarted, and no longer has the bundle".to_owned())
         })?;
         Ok(Box::pin(
             ReaderStream::with_capacity(file, CHUNK_SIZE).map_err(|error| error.to_string()),
         ))
-    }
-}
-
-fn manifest(bundle: appliance::slots::rauc::Bundle) -> BundleManifest {
-    BundleManifest {
-        protocol: bundle.build.as_deref().and_then(model::Protocol::of_bundle),
-        compatible: bundle.compatible,
-        version: bundle.version,
     }
 }

@@ -1,6 +1,6 @@
 //! Finds the managers that are off. Without a leader nobody keeps track of them, so this board tries to connect to each.
 
-use crate::Backend;
+use crate::Adapter;
 use futures::future::join_all;
 use model::{LastKnown, Timestamp};
 use server::Error;
@@ -9,12 +9,12 @@ use tokio::net::TcpStream;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-impl Backend {
-    pub(super) async fn by_own_store(&self) -> Result<LastKnown, Error> {
+impl Adapter {
+    pub(crate) async fn by_own_store(&self) -> Result<LastKnown, Error> {
         let missing = || {
             Error::Unavailable("this board is no manager, and has no copy of the cluster's state".to_owned())
         };
-        let store = self.node.store().ok_or_else(missing)?;
+        let store = self.backend.node.store().ok_or_else(missing)?;
         let members = store.status().borrow().members.clone();
         let voters = members.into_iter().filter(|member| member.voter);
         let voters =

@@ -1,6 +1,6 @@
 //! Answers requests for this board's history, and runs its checkups.
 
-use crate::Backend;
+use crate::Adapter;
 use appliance::board::Files;
 use appliance::trials;
 use async_trait::async_trait;
@@ -46,21 +46,21 @@ async fn on_card<T: Send + 'static>(
 }
 
 #[async_trait]
-impl Diagnostics for Backend {
+impl Diagnostics for Adapter {
     async fn last_known(&self) -> Result<model::LastKnown, Error> {
         self.by_own_store().await
     }
 
     async fn history(&self, filter: HistoryFilter) -> Result<HistoryPage, Error> {
-        let history = self.history.clone();
+        let history = self.backend.history.clone();
         on_card(&self.turns.reading, READ_TIMEOUT, move || history.read(&filter)).await
     }
 
     async fn shared_history(&self, after: String) -> Result<Vec<HistoryEntry>, Error> {
-        if let Some(recent) = self.history.recent_after(&after) {
+        if let Some(recent) = self.backend.history.recent_after(&after) {
             return Ok(recent);
         }
-        let history = self.history.clone();
+        let history = self.backend.history.clone();
         on_card(&self.turns.reading, READ_TIMEOUT, move || {
             history.shared_after(&after)
         })
@@ -68,10 +68,13 @@ impl Diagnostics for Backend {
     }
 
     async fn checkup(&self, part: Checkup) -> Result<Value, Error> {
-        let (node, images) = (self.node.clone(), self.runtime.images());
+        let (node, images) = (self.backend.node.clone(), self.backend.runtime.images());
         Ok(match part {
             Checkup::Hardware => {
-                let (history, watchdog) = (self.history.clone(), self.watchdog.borrow().clone());
+                let (history, watchdog) = (
+                    self.backend.history.clone(),
+                    self.backend.watchdog.borrow().clone(),
+                );
                 let trials = move || try_hardware(&node, &history, watchdog);
                 json!(on_card(&self.turns.trials, TRIALS_TIMEOUT, trials).await?)
             }
@@ -80,7 +83,7 @@ impl Diagnostics for Backend {
                 synchronized: trials::is_clock_synchronized(&Files::below(&node.config.board_root)),
             }),
             Checkup::Paths => {
-                let boards = Box::pin(self.boards_that_are_up()).await;
+                let boards = Box::pin(self.backend.boards_that_are_up()).await;
                 // In a task, which removes its packet filter also if the client has left.
                 let trials = tokio::spawn(Box::pin(node::paths::try_all(node, boards))).await;
                 json!(trials.map_err(|error| Error::internal(&error))?)

@@ -2,10 +2,6 @@
 //!
 //! Nodes take requests only from managers. A trusted worker therefore sends all its requests to the leader, which relays them.
 
-mod incoming;
-
-pub use incoming::ForwardedRequests;
-
 use crate::Backend;
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -84,7 +80,7 @@ impl From<Unready> for Error {
 
 impl Backend {
     /// The client for requests to other nodes.
-    pub(crate) fn peers(&self) -> PeerClient<'_> {
+    pub fn peers(&self) -> PeerClient<'_> {
         PeerClient(self)
     }
 
@@ -127,7 +123,7 @@ impl Backend {
     }
 
     /// True if this node is a worker whose requests the leader refuses.
-    pub(crate) async fn is_untrusted(&self) -> bool {
+    pub async fn is_untrusted(&self) -> bool {
         self.is_worker() && matches!(self.leader_channel().await, Err(Unready::Untrusted(_)))
     }
 

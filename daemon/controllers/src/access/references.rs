@@ -12,9 +12,11 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Backend {
+    /// Asks the leader for the references.
+    ///
     /// # Errors
     /// 503 if no leader answers.
-    pub(crate) async fn references_of_services(&self) -> Result<ServiceReferences, Error> {
+    pub async fn references_of_services(&self) -> Result<ServiceReferences, Error> {
         let state = *self.node.state.borrow();
         if matches!(state, LocalNodeState::Inactive | LocalNodeState::Standalone) {
             return Ok(ServiceReferences::default());
@@ -29,9 +31,11 @@ impl Backend {
         })
     }
 
+    /// The leader's answer.
+    ///
     /// # Errors
     /// 503 unless this node leads a quorum.
-    pub(crate) async fn references_as_leader(&self) -> Result<ServiceReferences, Error> {
+    pub async fn references_as_leader(&self) -> Result<ServiceReferences, Error> {
         Ok(references(&self.manager()?.merged().await?.view))
     }
 }

@@ -44,7 +44,7 @@ impl Cache {
 
 impl Backend {
     /// All conditions that this board can find out, the most serious first.
-    pub(crate) async fn all_conditions(&self) -> Vec<Condition> {
+    pub async fn all_conditions(&self) -> Vec<Condition> {
         let ((), of_cluster) = futures::join!(self.check_files(), Box::pin(self.cluster_conditions()));
         conditions::merge(node::report::conditions(&self.node), of_cluster, &self.node.id())
     }
@@ -102,7 +102,7 @@ impl Backend {
     }
 
     /// Updates the conditions that are found in files of the card.
-    pub(crate) async fn check_files(&self) {
+    pub async fn check_files(&self) {
         let undecided = self.runtime.volumes().undecided().into_iter().map(|reason| {
             Condition::new(ConditionKind::VolumeUndecided, reason).advise("switch the managers on")
         });

@@ -1,32 +1,6 @@
-//! The Engine API's [`server::Backend`] on a board: passes requests on to the node's manager, the runtime and other boards.
+//! The requests of [`server::Backend`] itself.
 
-mod cluster_store;
-pub(crate) mod conditions;
-mod data_disks;
-pub(crate) mod diagnostics;
-mod discovery;
-mod facts;
-mod files;
-mod hardware;
-pub(crate) mod images_client;
-mod images_server;
-mod last_known;
-mod leader;
-mod needed_images;
-mod peers;
-mod references;
-mod registry;
-mod remote;
-mod replicated_volumes;
-mod swarm;
-pub(crate) mod updates;
-mod volumes;
-pub(crate) mod worker;
-
-pub use images_server::ImagesService;
-pub use peers::ForwardedRequests;
-
-use crate::Backend;
+use crate::{Adapter, discovery, facts};
 use async_trait::async_trait;
 use controlapi::access;
 use exec::local::{ContainerList as _, LocalRuntime};
@@ -38,49 +12,51 @@ use server::backend::{Facts, RegistryAuth, Stream};
 use std::sync::Arc;
 
 #[async_trait]
-impl server::Backend for Backend {
+impl server::Backend for Adapter {
     fn runtime(&self) -> Arc<dyn LocalRuntime> {
-        Arc::new(self.runtime.local())
+        Arc::new(self.backend.runtime.local())
     }
 
     async fn facts(&self) -> Facts {
-        let mut facts = facts::gather(&self.node, &self.runtime, &self.engine).await;
-        facts.image_cleanup = self.image_cleanup;
-        if self.is_worker() {
+        let mut facts = facts::gather(&self.backend.node, &self.backend.runtime, &self.engine).await;
+        facts.image_cleanup = self.backend.image_cleanup;
+        if self.backend.is_worker() {
             self.add_cluster(&mut facts).await;
         }
         facts
     }
 
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error> {
-        self.references_of_services().await
+        self.backend.references_of_services().await
     }
 
     async fn board(&self) -> model::BoardReport {
-        self.check_files().await;
+        self.backend.check_files().await;
         // Not `block_in_place`: that moves async work to another thread each time, whose stack and heap then grow too.
-        let node = self.node.clone();
+        let node = self.backend.node.clone();
         let report = tokio::task::spawn_blocking(move || node::report::gather(&node));
         model::BoardReport {
-            device_contacts: Box::pin(node::gateway::contacts(&self.node)).await,
+            device_contacts: Box::pin(node::gateway::contacts(&self.backend.node)).await,
             ..report.await.unwrap_or_default()
         }
     }
 
     async fn device_contacts(&self) -> model::remote::Contacts {
-        Box::pin(self.contacts_of_holder()).await.unwrap_or_default()
+        Box::pin(self.backend.contacts_of_holder())
+            .await
+            .unwrap_or_default()
     }
 
     fn floating_address(&self) -> model::FloatingStatus {
-        self.node.floating.status()
+        self.backend.node.floating.status()
     }
 
     async fn check_floating_address(&self, address: std::net::Ipv4Addr) -> Result<(), Error> {
-        self.node.floating.check(address).await
+        self.backend.node.floating.check(address).await
     }
 
     async fn takeover_status(&self) -> model::TakeoverStatus {
-        self.node.takeover_status().await
+        self.backend.node.takeover_status().await
     }
 
     async fn take_over(&self) -> Result<(), Error> {
@@ -93,7 +69,8 @@ impl server::Backend for Backend {
     }
 
     fn discovery(&self) -> Vec<DiscoverySource> {
-        self.node
+        self.backend
+            .node
             .discovery()
             .into_iter()
             .map(discovery::convert)
@@ -101,13 +78,13 @@ impl server::Backend for Backend {
     }
 
     async fn conditions(&self) -> Vec<model::Condition> {
-        self.all_conditions().await
+        self.backend.all_conditions().await
     }
 
     async fn metrics(&self) -> Result<String, Error> {
-        let conditions = self.all_conditions().await;
-        let containers = self.runtime.local().containers().await.ok();
-        let text = node::metrics::gather(&self.node, containers.as_deref(), &conditions);
+        let conditions = self.backend.all_conditions().await;
+        let containers = self.backend.runtime.local().containers().await.ok();
+        let text = node::metrics::gather(&self.backend.node, containers.as_deref(), &conditions);
         text.map_err(|error| Error::Internal(format!("gathering metrics: {error}")))
     }
 
@@ -117,29 +94,30 @@ impl server::Backend for Backend {
 
     async fn image_volumes(&self, name: &str, auth: Option<RegistryAuth>) -> Result<Vec<String>, Error> {
         let login = runtime::credentials(auth.as_ref())?;
-        Box::pin(self.runtime.images().declared_volumes(name, login)).await
+        Box::pin(self.backend.runtime.images().declared_volumes(name, login)).await
     }
 
     async fn check_image(&self, service: &model::ServiceId) -> Result<(), Error> {
-        let manager = self.manager()?;
+        let manager = self.backend.manager()?;
         let found = manager.merged().await?.view.service(service).cloned();
         let found = found.ok_or_else(|| Error::not_found(format!("service {service}")))?;
-        self.check_tag(&manager, &found).await;
+        self.backend.check_tag(&manager, &found).await;
         Ok(())
     }
 
     async fn test_alerts(&self, target: Option<&str>) -> Result<Vec<model::alert::TestResult>, Error> {
-        self.send_test_alerts(target).await
+        self.backend.send_test_alerts(target).await
     }
 
     fn accepts_certificate(&self, certificate: &str) -> Option<bool> {
-        let view = self.node.store()?.view();
+        let view = self.backend.node.store()?.view();
         view.cluster()?;
         Some(access::stands(&view, certificate))
     }
 
     async fn create_context(&self, request: ContextRequest) -> Result<ClientCredentials, Error> {
         let given = self
+            .backend
             .manager()?
             .grant_access(&request.name, request.role, request.days)
             .await
@@ -153,11 +131,11 @@ impl server::Backend for Backend {
     }
 
     async fn logs(&self, selector: LogSelector, options: LogOptions) -> Result<Stream<LogLine>, Error> {
-        Ok(self.manager()?.logs(selector, options))
+        Ok(self.backend.manager()?.logs(selector, options))
     }
 
     async fn events(&self, since: Option<Timestamp>) -> Result<(Vec<Event>, Stream<Event>), Error> {
-        self.manager()?;
-        Ok(self.cluster_events.since(since))
+        self.backend.manager()?;
+        Ok(self.backend.cluster_events.since(since))
     }
 }

@@ -1,6 +1,6 @@
 //! Requests about the board itself: its light, its disks, its restart.
 
-use crate::Backend;
+use crate::Adapter;
 use async_trait::async_trait;
 use model::{DataDisk, DiskAction};
 use server::Error;
@@ -14,17 +14,36 @@ const BLINK_TIME: Duration = Duration::from_secs(30);
 const SHUTDOWN_DELAY: Duration = Duration::from_secs(3);
 
 #[async_trait]
-impl Hardware for Backend {
+impl Hardware for Adapter {
     fn blink(&self) {
-        self.blinking.send_replace(Some(Instant::now() + BLINK_TIME));
+        self.backend
+            .blinking
+            .send_replace(Some(Instant::now() + BLINK_TIME));
     }
 
     async fn disks(&self) -> Vec<DataDisk> {
-        self.describe_disks(self.disks.list().await).await
+        self.backend.describe_disks(self.backend.disks.list().await).await
     }
 
-    async fn change_disk(&self, disk: &str, action: DiskAction) -> Result<(), Error> {
-        self.act_on_disk(disk, action).await
+    async fn change_disk(&self, id: &str, action: DiskAction) -> Result<(), Error> {
+        if action == DiskAction::Eject {
+            let disks = self
+                .backend
+                .describe_disks(self.backend.disks.last_seen().await)
+                .await;
+            let mut volumes = disks
+                .iter()
+                .filter(|disk| disk.is_called(id))
+                .flat_map(|disk| &disk.volumes);
+            if let Some(volume) = volumes.find(|volume| self.backend.runtime.volumes().is_open(volume)) {
+                return Err(Error::Conflict(format!(
+                    "the replicated volume {volume} is open on {id}: stop its containers, or drain the board (docker node update \
+                     --availability drain {})",
+                    self.backend.node.config.hostname
+                )));
+            }
+        }
+        self.backend.disks.act(id, action).await
     }
 
     async fn set_wifi(&self, wifi: model::WifiSettings) -> Result<(), Error> {
@@ -33,13 +52,13 @@ impl Hardware for Backend {
                 "this machine has no card with bramble.toml: set up its network yourself".to_owned(),
             )
         };
-        let card = self.node.config.card.clone().ok_or_else(missing)?;
+        let card = self.backend.node.config.card.clone().ok_or_else(missing)?;
         let written = tokio::task::spawn_blocking(move || appliance::wifi::set(&card, wifi));
         written.await.map_err(Error::internal)?
     }
 
     async fn shut_down(&self) -> Result<(), Error> {
-        let paths = self.node.installer.paths().clone();
+        let paths = self.backend.node.installer.paths().clone();
         if !tokio::fs::try_exists(paths.release()).await.unwrap_or(false) {
             return Err(Error::Unimplemented(
                 "this machine does not run Bramble's image: shut it down yourself".to_owned(),
@@ -58,7 +77,7 @@ impl Hardware for Backend {
     }
 
     async fn restart(&self) -> Result<(), Error> {
-        let paths = self.node.installer.paths().clone();
+        let paths = self.backend.node.installer.paths().clone();
         let restarted =
             tokio::task::spawn_blocking(move || appliance::slots::restart::as_usual(&paths)).await;
         let failed =

@@ -1,6 +1,6 @@
 //! What `docker info` on a worker shows of the cluster. The leader tells only the workers that the cluster trusts.
 
-use crate::Backend;
+use crate::Adapter;
 use controlapi::ClusterView;
 use server::Error;
 use server::backend::Facts;
@@ -19,7 +19,7 @@ const MAX_AGE: Duration = Duration::from_secs(5);
 #[derive(Default)]
 pub struct CachedClusterInfo(Mutex<Option<(Instant, Option<ClusterInfo>)>>);
 
-impl Backend {
+impl Adapter {
     /// Adds the leader's view of the cluster. A trusted worker reports that it controls the cluster, as `docker stack deploy` requires.
     pub(crate) async fn add_cluster(&self, facts: &mut Facts) {
         let mut last = self.cluster_info.0.lock().await;
@@ -38,8 +38,8 @@ impl Backend {
             facts.cluster.clone_from(&cluster_info.cluster);
         }
         // The page needs the cluster's passwords for a sign-in, also to take over from a lost manager.
-        if self.node.session_error().is_some()
-            && let Some(view) = self.node.complete_copy()
+        if self.backend.node.session_error().is_some()
+            && let Some(view) = self.backend.node.complete_copy()
         {
             let copy = ClusterView {
                 view,
@@ -52,10 +52,14 @@ impl Backend {
     }
 
     async fn ask_for_cluster(&self) -> Result<Option<ClusterInfo>, Error> {
-        if self.is_untrusted().await {
+        if self.backend.is_untrusted().await {
             return Ok(None);
         }
-        let info = self.peers().call(Target::Leader, calls::cluster_info()).await?;
+        let info = self
+            .backend
+            .peers()
+            .call(Target::Leader, calls::cluster_info())
+            .await?;
         Ok(Some(info.swarm))
     }
 }

@@ -1,10 +1,10 @@
 //! The receiving end of the tunnel: requests that other nodes send to this node's Engine API.
 
-use crate::Backend;
 use async_trait::async_trait;
 use axum::Json;
 use axum::extract::Request;
 use axum::response::{IntoResponse as _, Response};
+use controllers::Backend;
 use httpd::{HttpError, body};
 use model::NodeId;
 use server::Error;

@@ -12,11 +12,11 @@ const NOT_IN_SWARM: &str = "This node is not a swarm manager. Use \"docker swarm
      node to swarm and try again.";
 
 /// Swarm's refusal on a worker.
-pub(crate) const NOT_A_MANAGER: &str = "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. \
+pub const NOT_A_MANAGER: &str = "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. \
      Please run this command on a manager node or promote the current node to a manager.";
 
 /// The reason why this board has no manager that answers.
-pub(crate) enum NoManager {
+pub enum NoManager {
     /// Its store is not open, with an explanation for a person.
     NotOpen(String),
     /// It is a worker.
@@ -41,7 +41,7 @@ impl Backend {
     ///
     /// # Errors
     /// The reason why there is none.
-    pub(crate) fn manager(&self) -> Result<Manager, NoManager> {
+    pub fn manager(&self) -> Result<Manager, NoManager> {
         self.node
             .manager
             .borrow()
@@ -65,7 +65,7 @@ impl Backend {
     }
 
     /// True if this node is a member that is not, and is not to become, a manager.
-    pub(crate) fn is_worker(&self) -> bool {
+    pub fn is_worker(&self) -> bool {
         matches!(self.manager(), Err(NoManager::Worker))
     }
 

@@ -1,0 +1,34 @@
+//! Requests for backup jobs, and for a repository on a disk of this board.
+
+use crate::Adapter;
+use async_trait::async_trait;
+use backup::folder::Folder;
+use bytes::Bytes;
+use model::{NodeId, OperationId, RestoreClusterRequest};
+use server::Error;
+use server::backend::Stream;
+use server::backend::backups::{BackupRequest, Backups};
+
+#[async_trait]
+impl Backups for Adapter {
+    async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error> {
+        Box::pin(self.backend.work_on_backups(request)).await
+    }
+
+    async fn restore_cluster(&self, request: RestoreClusterRequest) -> Result<OperationId, Error> {
+        self.backend.begin_cluster_restore(request).await
+    }
+
+    fn rejoin(&self, manager: NodeId) {
+        self.backend.rejoin_when_announced(manager);
+    }
+
+    async fn serve_repository(
+        &self,
+        folder: &str,
+        file: &str,
+        request: http::Request<Stream<Bytes>>,
+    ) -> http::Response<Stream<Bytes>> {
+        backup::server::answer(Folder::new(folder), file, request).await
+    }
+}
