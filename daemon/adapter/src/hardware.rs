@@ -1,0 +1,89 @@
+//! Requests about the board itself: its light, its disks, its restart.
+
+use crate::Adapter;
+use async_trait::async_trait;
+use model::{DataDisk, DiskAction};
+use server::Error;
+use server::backend::hardware::Hardware;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The time for which the LED blinks: long enough to walk to the board.
+const BLINK_TIME: Duration = Duration::from_secs(30);
+/// All boards are asked within this time. They then stop together, so no task moves to a board that is about to stop.
+const SHUTDOWN_DELAY: Duration = Duration::from_secs(3);
+
+#[async_trait]
+impl Hardware for Adapter {
+    fn blink(&self) {
+        self.backend
+            .blinking
+            .send_replace(Some(Instant::now() + BLINK_TIME));
+    }
+
+    async fn disks(&self) -> Vec<DataDisk> {
+        self.backend.describe_disks(self.backend.disks.list().await).await
+    }
+
+    async fn change_disk(&self, id: &str, action: DiskAction) -> Result<(), Error> {
+        if action == DiskAction::Eject {
+            let disks = self
+                .backend
+                .describe_disks(self.backend.disks.last_seen().await)
+                .await;
+            let mut volumes = disks
+                .iter()
+                .filter(|disk| disk.is_called(id))
+                .flat_map(|disk| &disk.volumes);
+            if let Some(volume) = volumes.find(|volume| self.backend.runtime.volumes().is_open(volume)) {
+                return Err(Error::Conflict(format!(
+                    "the replicated volume {volume} is open on {id}: stop its containers, or drain the board (docker node update \
+                     --availability drain {})",
+                    self.backend.node.config.hostname
+                )));
+            }
+        }
+        self.backend.disks.act(id, action).await
+    }
+
+    async fn set_wifi(&self, wifi: model::WifiSettings) -> Result<(), Error> {
+        let missing = || {
+            Error::Unimplemented(
+                "this machine has no card with bramble.toml: set up its network yourself".to_owned(),
+            )
+        };
+        let card = self.backend.node.config.card.clone().ok_or_else(missing)?;
+        let written = tokio::task::spawn_blocking(move || appliance::wifi::set(&card, wifi));
+        written.await.map_err(Error::internal)?
+    }
+
+    async fn shut_down(&self) -> Result<(), Error> {
+        let paths = self.backend.node.installer.paths().clone();
+        if !tokio::fs::try_exists(paths.release()).await.unwrap_or(false) {
+            return Err(Error::Unimplemented(
+                "this machine does not run Bramble's image: shut it down yourself".to_owned(),
+            ));
+        }
+        tracing::info!("shutting down at a user's request");
+        tokio::spawn(async move {
+            tokio::time::sleep(SHUTDOWN_DELAY).await;
+            if let Ok(Err(error)) =
+                tokio::task::spawn_blocking(move || appliance::slots::restart::power_off(&paths)).await
+            {
+                tracing::warn!(%error, "shutting down failed");
+            }
+        });
+        Ok(())
+    }
+
+    async fn restart(&self) -> Result<(), Error> {
+        let paths = self.backend.node.installer.paths().clone();
+        let restarted =
+            tokio::task::spawn_blocking(move || appliance::slots::restart::as_usual(&paths)).await;
+        let failed =
+            |error: &dyn std::fmt::Display| Error::Internal(format!("restarting the board: {error}"));
+        restarted
+            .map_err(|error| failed(&error))?
+            .map_err(|error| failed(&error))
+    }
+}
