@@ -35,8 +35,8 @@ pub struct App {
     pub board: Option<String>,
     /// The outcome of its rehearsals.
     pub rehearsals: Option<crate::Rehearsals>,
-    /// A restore that ended halfway, with its snapshots. The volumes may be of two moments: no task that mounts them starts, and no backup of
-    /// them is complete.
+    /// A restore that has not reached its commit, with its snapshots. The volumes may be of two moments: no task that mounts them starts, and no backup of
+    /// them is complete. The API shows the restore only once it has ended.
     pub unfinished_restore: Option<crate::RestoreApp>,
 }
 

@@ -122,6 +122,16 @@ impl Operation {
         !self.status.state.has_ended() || self.status.step.is_some()
     }
 
+    /// True if this is a running restore whose commit will end that unfinished restore.
+    pub fn completes(&self, unfinished: &RestoreApp) -> bool {
+        self.status.state == OperationState::Running
+            && matches!(self.spec, OperationSpec::RestoreApp(_))
+            && unfinished
+                .volumes
+                .iter()
+                .all(|name| self.spec.volumes().contains(name))
+    }
+
     /// True while no other operation may work on the volume.
     pub fn locks(&self, volume: &str) -> bool {
         self.is_active() && self.spec.volumes().iter().any(|name| name == volume)

@@ -10,7 +10,9 @@ use state::{Format, Transaction, View};
 /// [`Error`] if the app has no services, is to start while it is half restored, or a manager could not read the object.
 pub fn wish(view: &View, name: &str, wish: AppWish, now: Timestamp) -> Result<Transaction, Error> {
     let old = view.app(name);
-    let refusal = old.and_then(|app| app.start_refusal());
+    let unfinished = old.and_then(|app| app.unfinished_restore.as_ref());
+    let is_restoring = unfinished.is_some_and(|restore| view.operations().any(|one| one.completes(restore)));
+    let refusal = old.and_then(|app| app.start_refusal()).filter(|_| !is_restoring);
     // A project of `docker compose` has no services, but can be half restored.
     let ends_restore = wish == AppWish::StartMixed && refusal.is_some();
     if let Some(refusal) = refusal.filter(|_| wish == AppWish::Start) {
@@ -36,8 +38,8 @@ pub fn wish(view: &View, name: &str, wish: AppWish, now: Timestamp) -> Result<Tr
     let before = app.spec;
     match wish {
         AppWish::Stop => app.spec.is_stopped = true,
-        AppWish::Start => app.spec.is_stopped = false,
-        AppWish::StartMixed => (app.spec.is_stopped, app.unfinished_restore) = (false, None),
+        AppWish::StartMixed if ends_restore => (app.spec.is_stopped, app.unfinished_restore) = (false, None),
+        AppWish::Start | AppWish::StartMixed => app.spec.is_stopped = false,
         AppWish::Unprotect => app.spec.is_protected = false,
     }
     let mut transaction = Transaction::new();

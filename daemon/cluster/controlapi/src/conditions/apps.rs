@@ -13,7 +13,10 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
 }
 
 fn unfinished_restore(cluster: &ClusterView, app: &App) -> Option<Condition> {
-    let (name, volumes) = (&app.name, &app.unfinished_restore.as_ref()?.volumes);
+    let (name, restore) = (&app.name, app.unfinished_restore.as_ref()?);
+    if cluster.view.operations().any(|one| one.completes(restore)) {
+        return None;
+    }
     // A removed app can't be restored until it is deployed again.
     if !cluster
         .view
@@ -24,25 +27,18 @@ fn unfinished_restore(cluster: &ClusterView, app: &App) -> Option<Condition> {
     }
     let message = format!(
         "its restore ended halfway, so it does not start: {} may be of different moments",
-        model::first_names(volumes)
+        model::first_names(&restore.volumes)
     );
     let condition = Condition::new(ConditionKind::RestoreUnfinished, message).about(Subject::new(
         SubjectKind::App,
         name,
         "",
     ));
-    let is_repeated = cluster.view.operations().any(|one| {
-        one.status.state == model::OperationState::Running
-            && matches!(&one.spec, OperationSpec::RestoreApp(spec) if volumes.iter().all(|volume| spec.volumes.contains(volume)))
-    });
-    Some(match is_repeated {
-        true => condition
-            .advise("wait for the restore that is under way")
-            .passing(),
-        false => condition
+    Some(
+        condition
             .advise(app.restore_advice())
             .offer(model::RemedyAction::RepeatRestore, name),
-    })
+    )
 }
 
 fn failed_rehearsal(app: &App) -> Option<Condition> {

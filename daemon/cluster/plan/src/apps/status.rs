@@ -70,8 +70,11 @@ pub(crate) fn status(
     let managers = draft
         .nodes()
         .filter(|node| node.membership.role == NodeRole::Manager);
+    let mut app = super::current(draft, name, deployed, members);
+    app.unfinished_restore
+        .take_if(|restore| draft.operations().any(|one| one.completes(restore)));
     AppStatus {
-        app: super::current(draft, name, deployed, members),
+        app,
         services: services.iter().map(|service| service.id.clone()).collect(),
         running_tasks: tasks
             .filter(|task| task.status.state == TaskState::Running && !draft.is_stopped(task))

@@ -50,6 +50,17 @@ pub(super) fn next(
 ) -> Result<Next, Failure> {
     let output = match (operation.status.phase, outcome.transpose()?) {
         (Phase::Pending, _) => return Ok(Next::Phase(Phase::Restoring, Some(step(draft, spec)))),
+        (_, None)
+            if draft
+                .volume_named(&spec.volume)
+                .is_some_and(|volume| volume.writer.as_ref().is_some_and(|writer| *writer != spec.node)) =>
+        {
+            return Err(format!(
+                "another board has opened {} meanwhile: repeat the restore",
+                spec.volume
+            )
+            .into());
+        }
         (_, None) => return Ok(Next::Wait),
         (_, Some(output)) => output.backup,
     };

@@ -131,7 +131,14 @@ pub(in crate::operations) fn next(
         return Ok(commit(draft, spec));
     };
     let name = &snapshot.volume;
+    let has_failed_over = operation
+        .status
+        .step
+        .as_ref()
+        .zip(draft.volume_named(name))
+        .is_some_and(|(step, volume)| volume.writer != step.node);
     match (operation.status.step.is_some(), outcome) {
+        _ if has_failed_over => Ok(Next::Phase(Phase::Restoring, None)),
         (true, None) => Ok(Next::Wait),
         (true, Some(Err(error))) => Err(Failure::new(
             error.kind,
