@@ -9,7 +9,7 @@
 
 mod apps;
 mod backups;
-mod fire;
+mod disaster_recovery;
 mod rehearsals;
 mod status;
 mod step;
@@ -17,7 +17,7 @@ mod system;
 
 pub use apps::{MoveApp, OperationParts, ProtectApp, RecoverApp, RemoveApp};
 pub use backups::*;
-pub use fire::*;
+pub use disaster_recovery::*;
 pub use rehearsals::*;
 pub use status::*;
 pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer, size_in_words};

@@ -1,4 +1,4 @@
-//! Bad days, each mended on the web page alone, from its first place. `fire` has the day after a fire, and `gitea` a failed update.
+//! Bad days, each mended on the web page alone, from its first place. `disaster_recovery` has the day after a fire, and `gitea` a failed update.
 
 use crate::compose_apps::Project;
 use crate::data_disks::{condition, disk, erase};

@@ -51,7 +51,7 @@ pub use force_new_cluster::force_new_cluster;
 pub use manager::Manager;
 pub(crate) use manager::ManagerContext;
 pub use membership::{LocalNode, Promises, context};
-pub use plan::{Fire, after_fire, place_volumes};
+pub use plan::{RecoveryInput, place_volumes, prepare_recovery};
 pub use server::{generation, services};
 pub use standing::{MAX_REMOVED, standing};
 pub use transport::{Addresses, RaftTransport, Removed, Superseded};

@@ -8,7 +8,7 @@ use crate::statedir::join_key::KeptJoinKey;
 use crate::statedir::membership::SavedMembership;
 use crate::statedir::{formats, membership, set_aside};
 use anyhow::Context as _;
-use manager::Fire;
+use manager::RecoveryInput;
 use model::{NodeId, Recovery, SecretId, SecretSpec, Timestamp};
 use state::{Transaction, View};
 use std::path::Path;
@@ -53,15 +53,15 @@ pub fn write_cluster_copy(node: &Node, to: &Path) -> anyhow::Result<()> {
 pub fn begin_restore(
     node: &Node,
     folder: &Path,
-    mut fire: Fire,
+    mut input: RecoveryInput,
     place: SecretSpec,
 ) -> anyhow::Result<(NodeId, Recovery)> {
     let (now, mut recovery) = (Timestamp::now(), None);
     edit_copy(folder, |view, me| {
-        (fire.me, fire.is_same_card) = (me.clone(), me.as_str() == node.id());
-        let changes = manager::after_fire(view, &fire, now, &mut rand::rng())?;
+        (input.me, input.is_same_card) = (me.clone(), me.as_str() == node.id());
+        let changes = manager::prepare_recovery(view, &input, now, &mut rand::rng())?;
         let restored = view.apply(view.index() + 1, &changes).ok()?;
-        recovery.clone_from(&restored.operation(&fire.operation.0)?.status.recovery);
+        recovery.clone_from(&restored.operation(&input.operation.0)?.status.recovery);
         Some(changes)
     })?;
     let id = SecretId::generate(&mut rand::rng());
@@ -69,7 +69,7 @@ pub fn begin_restore(
         manager::backup_places::set(view, id.as_str(), place, now).ok()
     })?;
     adopt_card(node, folder)?;
-    Ok((fire.me, *recovery.unwrap_or_default()))
+    Ok((input.me, *recovery.unwrap_or_default()))
 }
 
 /// Gives the cluster the name and the join key of the new cards, so that their boards can join. A key that was replaced stays invalid.

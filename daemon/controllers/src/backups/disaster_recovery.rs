@@ -14,7 +14,7 @@ use backup::job::Work;
 use backup::place::{Access, Location};
 use containers::Cluster as _;
 use fsutil::threads::run_blocking;
-use manager::Fire;
+use manager::RecoveryInput;
 use model::settings::backup as place;
 use model::{
     CLUSTER_PATH, Node, NodeId, OperationId, Recovery, RestoreCluster, RestoreClusterRequest, SecretSpec,
@@ -125,15 +125,19 @@ impl Backend {
                 .collect(),
             disks: request.disks.clone(),
         };
-        let mut fire = Fire {
+        let mut input = RecoveryInput {
             operation: (id.clone(), spec),
             repository: opened["Id"].as_str().unwrap_or_default().to_owned(),
             without: request.without.clone(),
             snapshots,
             board,
-            ..Fire::default()
+            ..RecoveryInput::default()
         };
-        let (place, node, folder) = (place_secret(request, &fire), self.node.clone(), folder.to_owned());
+        let (place, node, folder) = (
+            place_secret(request, &input),
+            self.node.clone(),
+            folder.to_owned(),
+        );
         let begun = run_blocking(move || {
             match std::fs::read(folder.join(FORMATS)) {
                 // Backups of earlier releases lack the file.
@@ -142,8 +146,8 @@ impl Backend {
                     error.context("the backup is from a newer release; nothing was restored")
                 })?,
             }
-            fire.images = atomicfile::read_json(&folder.join(IMAGES))?.unwrap_or_default();
-            node::begin_restore(&node, &folder, fire, place)
+            input.images = atomicfile::read_json(&folder.join(IMAGES))?.unwrap_or_default();
+            node::begin_restore(&node, &folder, input, place)
         });
         let (manager, recovery) = begun.await.map_err(Error::internal)?.map_err(refused)?;
         if manager.as_str() != self.node.id() {
@@ -257,14 +261,14 @@ async fn restore_files(repository: &Repository, saved: &Snapshot, folder: &Path)
 }
 
 /// In the saved cluster, the disk was on a board that is lost, and the server may have had other credentials.
-fn place_secret(request: &RestoreClusterRequest, fire: &Fire) -> SecretSpec {
+fn place_secret(request: &RestoreClusterRequest, input: &RecoveryInput) -> SecretSpec {
     let location = match Location::parse(&request.repository) {
-        Ok(Location::Board { board: None, folder }) => format!("{}:{}", fire.board, folder.display()),
+        Ok(Location::Board { board: None, folder }) => format!("{}:{}", input.board, folder.display()),
         _ => request.repository.clone(),
     };
     let mut labels = model::Labels::new();
     place::REPOSITORY.set(&mut labels, Some(location));
-    place::ID.set(&mut labels, Some(fire.repository.clone()));
+    place::ID.set(&mut labels, Some(input.repository.clone()));
     place::secret(
         model::BackupPlace::First,
         labels,

@@ -14,7 +14,7 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use workflows::backup::Settings;
-use workflows::backup::fire::{self, Choice};
+use workflows::backup::disaster_recovery::{self, Choice};
 
 /// The states that are listed.
 const MAX_LISTED: usize = 20;
@@ -24,12 +24,12 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Lists the saved states of clusters.
 pub(super) fn print_states(all: &[Snapshot]) {
-    for state in fire::states(all).into_iter().take(MAX_LISTED) {
+    for state in disaster_recovery::states(all).into_iter().take(MAX_LISTED) {
         println!(
             "{}  {}  {}",
             state.short_id(),
             state.timestamp().strftime("%Y-%m-%d %H:%M UTC"),
-            fire::describe(state)
+            disaster_recovery::describe(state)
         );
     }
 }
@@ -40,12 +40,12 @@ pub(super) async fn run(
     snapshot: Option<&str>,
     without: &[String],
 ) -> anyhow::Result<()> {
-    let mut settings = Settings::new(fire::locate(api_client, place).await?, String::new());
+    let mut settings = Settings::new(disaster_recovery::locate(api_client, place).await?, String::new());
     ask(api_client, &mut settings, s3).await?;
     settings.key = ask_key(&format!("Key of the backups at {}: ", settings.public_location()))?;
     let listing = snapshots(api_client, &settings).await?;
     print_states(&listing.snapshots);
-    let state = fire::choose(&listing.snapshots, snapshot)?;
+    let state = disaster_recovery::choose(&listing.snapshots, snapshot)?;
     if std::io::stdin().is_terminal() {
         confirm(&format!(
             "Restore {} on these boards? (--snapshot ID chooses another.)",
@@ -58,7 +58,7 @@ pub(super) async fn run(
         is_default: snapshot.is_none(),
         without,
     };
-    let id = fire::begin(api_client, &settings, choice, listing.cluster.as_ref()).await?;
+    let id = disaster_recovery::begin(api_client, &settings, choice, listing.cluster.as_ref()).await?;
     println!("The managers carry on if this command ends: see bramble operation follow {id}");
     await_restart(api_client, &id).await?;
     follow_to_success(api_client, &id).await.map(drop)

@@ -10,7 +10,7 @@ use model::api;
 use model::errdefs::Error;
 use model::{Backup, BackupPlace, OperationSpec, Rehearse};
 use serde_json::{Value, json};
-use workflows::backup::fire::{self, Choice};
+use workflows::backup::disaster_recovery::{self, Choice};
 use workflows::backup::restore::{self, Wanted};
 use workflows::backup::{Settings, key, repository, schedule, snapshots};
 
@@ -164,7 +164,9 @@ async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     }
     let zone = zone(form)?;
     let place = BackupPlace::of_secret(form.text("secret-name")).unwrap_or_default();
-    let repository = fire::locate(client, &repository).await.map_err(refusal)?;
+    let repository = disaster_recovery::locate(client, &repository)
+        .await
+        .map_err(refusal)?;
     let mut settings = repository::settings_for(client, place, repository)
         .await
         .map_err(refusal)?;
@@ -207,7 +209,7 @@ async fn restore_cluster(client: &ApiClient, form: &Fields) -> Result<Reply, Ref
         let settings = match typed {
             Some((location, access)) => {
                 let mut settings = Settings::new(
-                    fire::locate(client, &location).await?,
+                    disaster_recovery::locate(client, &location).await?,
                     key::typed(form.text("key")),
                 );
                 settings.access = access;
@@ -216,13 +218,13 @@ async fn restore_cluster(client: &ApiClient, form: &Fields) -> Result<Reply, Ref
             None => Settings::read(client).await?,
         };
         let listing = snapshots::list(client, &settings).await?;
-        let state = fire::choose(&listing.snapshots, Some(form.text("state")))?;
+        let state = disaster_recovery::choose(&listing.snapshots, Some(form.text("state")))?;
         let choice = Choice {
             state,
             is_default: false,
             without: &[],
         };
-        fire::begin(client, &settings, choice, listing.cluster.as_ref()).await
+        disaster_recovery::begin(client, &settings, choice, listing.cluster.as_ref()).await
     };
     let id = begun.await.map_err(of_workflow)?;
     let message = "The cluster is coming back. This board restarts its service first, and you may have to sign in with the old cluster's password.";

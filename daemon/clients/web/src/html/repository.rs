@@ -10,7 +10,7 @@ use crate::view::View;
 use maud::{Markup, html};
 use model::{BackupPlace, DiskState, Snapshot, Timestamp};
 use serde_json::Value;
-use workflows::backup::fire;
+use workflows::backup::disaster_recovery;
 use workflows::backup::sheet::Sheet;
 
 /// A form for each kind of place. `is_first`: the cluster has no schedule to keep.
@@ -107,10 +107,14 @@ pub(crate) fn introduction(access: &Value, fingerprint: &str) -> Markup {
 
 /// The fields that offer the saved states of another cluster. `all`: the repository's snapshots, the oldest first.
 pub(super) fn offer(all: &[Snapshot], time: &dyn Fn(Timestamp) -> String) -> Markup {
-    let states = fire::states(all).into_iter().map(|state| {
+    let states = disaster_recovery::states(all).into_iter().map(|state| {
         (
             &state.id,
-            format!("{}, {}", time(state.timestamp()), fire::describe(state)),
+            format!(
+                "{}, {}",
+                time(state.timestamp()),
+                disaster_recovery::describe(state)
+            ),
         )
     });
     let states: Vec<(&String, String)> = states.collect();
@@ -120,7 +124,7 @@ pub(super) fn offer(all: &[Snapshot], time: &dyn Fn(Timestamp) -> String) -> Mar
         .collect();
     html! {
         p { "This place has the backups of another cluster. Its apps, settings and files can come back on these boards. Switch all boards on first." }
-        (select("Its state on", "state", &states, fire::choose(all, None).map_or("", |state| &state.id)))
+        (select("Its state on", "state", &states, disaster_recovery::choose(all, None).map_or("", |state| &state.id)))
         button.first name="act" value="restore-cluster" { "Restore that cluster" }
     }
 }

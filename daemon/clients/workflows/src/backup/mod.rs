@@ -1,7 +1,7 @@
 //! The cluster's backup repository: its setup, its schedule, its snapshots, and the plans of restores.
 
 pub mod choice;
-pub mod fire;
+pub mod disaster_recovery;
 pub mod key;
 pub mod repository;
 pub mod restore;

@@ -9,8 +9,8 @@ mod apps;
 pub(crate) mod automatic;
 mod backups;
 mod claims;
+mod disaster_recovery;
 mod failure;
-mod fire;
 mod followers;
 mod imports;
 mod lifecycle;
@@ -27,7 +27,7 @@ mod unfinished_restores;
 mod updates;
 
 pub use backups::volumes_saved_by;
-pub use fire::{Fire, after_fire, place_volumes};
+pub use disaster_recovery::{RecoveryInput, place_volumes, prepare_recovery};
 pub(crate) use opening::opens;
 pub use rehearsals::{RehearsalCopy, rehearsal_copy};
 pub use updates::image_updates;
@@ -74,7 +74,7 @@ fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcom
         OperationSpec::CheckBackups => backups::checks::next(draft, operation, outcome),
         OperationSpec::Rehearse(spec) => rehearsals::next(draft, operation, &spec, outcome),
         OperationSpec::RestoreLost(spec) => lost_volumes::next(draft, operation, &spec, outcome),
-        OperationSpec::RestoreCluster(spec) => Ok(fire::next(draft, operation, &spec, outcome)),
+        OperationSpec::RestoreCluster(spec) => Ok(disaster_recovery::next(draft, operation, &spec, outcome)),
         OperationSpec::UpdateSystem(spec) => system::next(draft, operation, &spec, outcome),
         OperationSpec::Restore(spec) => restores::next(draft, operation, &spec, outcome),
         OperationSpec::UpdateApp(spec) => updates::update::next(draft, operation, &spec, outcome),
@@ -100,7 +100,7 @@ fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
         OperationSpec::Rehearse(spec) => rehearsals::undo(draft, operation, spec),
         OperationSpec::RestoreLost(_) => lost_volumes::undo(operation),
         OperationSpec::RestoreCluster(_) => {
-            fire::undo(draft, operation);
+            disaster_recovery::undo(draft, operation);
             Vec::new()
         }
         OperationSpec::UpdateApp(spec) => {
@@ -182,7 +182,7 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String>
 }
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
-    fire::boards::welcome(draft);
+    disaster_recovery::boards::welcome(draft);
     // Scheduled work waits until the store can keep operations.
     if check_managers(draft, Format::Operations).is_err() {
         return;

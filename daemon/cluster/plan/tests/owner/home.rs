@@ -493,7 +493,7 @@ impl Home {
             boards: names.map(str::to_owned).into(),
             ..RestoreCluster::default()
         };
-        let fire = bramble_plan::Fire {
+        let input = bramble_plan::RecoveryInput {
             operation: (id.clone(), spec),
             me: node_id(me),
             board: names[0].to_owned(),
@@ -503,7 +503,8 @@ impl Home {
         let simulated = &mut self.simulated;
         simulated.start_from(self.saved_store.clone().unwrap());
         let changes =
-            bramble_plan::after_fire(&simulated.view, &fire, simulated.now, &mut simulated.rng).unwrap();
+            bramble_plan::prepare_recovery(&simulated.view, &input, simulated.now, &mut simulated.rng)
+                .unwrap();
         simulated.commit(&changes);
         for node in simulated.view.nodes() {
             let report = bramble_plan::NodeReport {

@@ -235,12 +235,12 @@ pub const SECOND_TIER: [&Part; 35] = [
             "daemon/controllers/src/operations",
             "daemon/storage/backup",
             "tests/e2e/tests/backup",
-            "tests/e2e/tests/fire",
+            "tests/e2e/tests/disaster_recovery",
             "tests/e2e/tests/page_backups",
             "tests/e2e/tests/turns",
         ]],
         work: Work::Clusters(
-            "package(bramble-e2e) and test(/^(backup_moments::|backup_operations::|fire::|page_backups::|turns::|backup::backups_go_to_servers)/)",
+            "package(bramble-e2e) and test(/^(backup_moments::|backup_operations::|disaster_recovery::|page_backups::|turns::|backup::backups_go_to_servers)/)",
         ),
     },
     &Part {

@@ -12,7 +12,7 @@ mod placement;
 mod store;
 
 pub use placement::place_volumes;
-pub use store::{Fire, after_fire};
+pub use store::{RecoveryInput, prepare_recovery};
 
 use super::apps::{begin_part, enter};
 use super::backups::records;

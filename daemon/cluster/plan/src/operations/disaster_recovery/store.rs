@@ -15,7 +15,7 @@ use state::{Transaction, View};
 
 /// What a restore knows beside the saved store.
 #[derive(Clone, Debug, Default)]
-pub struct Fire {
+pub struct RecoveryInput {
     /// The operation to begin with, and its ID.
     pub operation: (OperationId, RestoreCluster),
     /// The saved manager, as which this board continues.
@@ -35,7 +35,12 @@ pub struct Fire {
 }
 
 /// The changes that make a saved store begin with its restore; none if it lacks the saved manager.
-pub fn after_fire(saved: &View, fire: &Fire, now: Timestamp, rng: &mut impl Rng) -> Option<Transaction> {
+pub fn prepare_recovery(
+    saved: &View,
+    input: &RecoveryInput,
+    now: Timestamp,
+    rng: &mut impl Rng,
+) -> Option<Transaction> {
     let reports = Reports::default();
     let (old_manager, restore_id) = (NodeId::generate(rng), rng.next_u64());
     let mut draft = Draft::new(saved, &reports, now, rng);
@@ -43,7 +48,7 @@ pub fn after_fire(saved: &View, fire: &Fire, now: Timestamp, rng: &mut impl Rng)
     draft.turn_of(Planner::Volumes);
     local_volumes::apply(&mut draft);
     let old_id = |node: &NodeId| {
-        if *node == fire.me {
+        if *node == input.me {
             old_manager.clone()
         } else {
             node.clone()
@@ -53,7 +58,7 @@ pub fn after_fire(saved: &View, fire: &Fire, now: Timestamp, rng: &mut impl Rng)
         mut recovery,
         volumes,
         services,
-    } = inventory::take(&draft, fire);
+    } = inventory::take(&draft, input);
     recovery
         .volumes
         .iter_mut()
@@ -64,9 +69,9 @@ pub fn after_fire(saved: &View, fire: &Fire, now: Timestamp, rng: &mut impl Rng)
         .collect();
 
     let mut changes = Transaction::new();
-    split_manager(saved.node(&fire.me)?, &old_manager, fire, now, &mut changes);
+    split_manager(saved.node(&input.me)?, &old_manager, input, now, &mut changes);
     for mut volume in volumes {
-        if !(fire.is_same_card && volume.is_folder()) {
+        if !(input.is_same_card && volume.is_folder()) {
             move_copies(&mut volume, &old_id);
         }
         match saved.local_volume(&volume.name) {
@@ -74,7 +79,7 @@ pub fn after_fire(saved: &View, fire: &Fire, now: Timestamp, rng: &mut impl Rng)
             None => changes.create(volume),
         };
     }
-    move_objects(saved, fire, &old_manager, services, &mut changes);
+    move_objects(saved, input, &old_manager, services, &mut changes);
     for name in &recovery.apps {
         let mut app: App = draft.app(name);
         app.spec.is_stopped = true;
@@ -98,7 +103,7 @@ pub fn after_fire(saved: &View, fire: &Fire, now: Timestamp, rng: &mut impl Rng)
         model::settings::backup::UNFINISHED.set(&mut secret.spec, None);
         changes.update(secret);
     }
-    let (id, spec) = fire.operation.clone();
+    let (id, spec) = input.operation.clone();
     let mut operation = Operation::new(
         id,
         OperationSpec::RestoreCluster(spec),
@@ -106,7 +111,7 @@ pub fn after_fire(saved: &View, fire: &Fire, now: Timestamp, rng: &mut impl Rng)
         now,
     );
     operation.status.recovery = Some(Box::new(recovery));
-    let time = fire.operation.1.saved_at.strftime("%Y-%m-%d %H:%M:%S UTC");
+    let time = input.operation.1.saved_at.strftime("%Y-%m-%d %H:%M:%S UTC");
     operation
         .status
         .notes
@@ -126,7 +131,13 @@ fn old_board(node: &Node, id: NodeId) -> OldBoard {
     }
 }
 
-fn split_manager(saved: &Node, old_id: &NodeId, fire: &Fire, now: Timestamp, changes: &mut Transaction) {
+fn split_manager(
+    saved: &Node,
+    old_id: &NodeId,
+    input: &RecoveryInput,
+    now: Timestamp,
+    changes: &mut Transaction,
+) {
     let mut old = Node {
         id: old_id.clone(),
         places: Default::default(),
@@ -149,7 +160,7 @@ fn split_manager(saved: &Node, old_id: &NodeId, fire: &Fire, now: Timestamp, cha
         },
         ..saved.clone()
     };
-    me.description.hostname.clone_from(&fire.board);
+    me.description.hostname.clone_from(&input.board);
     (me.description.volumes, me.description.protocol) = (None, Some(Protocol::CURRENT));
     changes.create(old).update(me);
 }
@@ -166,15 +177,15 @@ fn move_copies(volume: &mut LocalVolume, old_id: &dyn Fn(&NodeId) -> NodeId) {
 /// Hands the saved manager's tasks, constraints and replicas to the node that stands for its board. `services`: as the restore needs them.
 fn move_objects(
     saved: &View,
-    fire: &Fire,
+    input: &RecoveryInput,
     old_id: &NodeId,
     services: Vec<model::Service>,
     changes: &mut Transaction,
 ) {
-    let stays = |is_standalone: bool| is_standalone && fire.is_same_card;
+    let stays = |is_standalone: bool| is_standalone && input.is_same_card;
     for stored in saved.tasks().filter(|task| !stays(task.is_standalone())) {
         let mut task = (**stored).clone();
-        if task.node_id.as_ref() == Some(&fire.me) {
+        if task.node_id.as_ref() == Some(&input.me) {
             task.node_id = Some(old_id.clone());
         }
         // Its log is lost, so it is of no use as history. A job's tasks say whether the job is done.
@@ -193,7 +204,7 @@ fn move_objects(
         if !stays(service.standalone.is_some()) {
             board_constraints::retarget(
                 &mut service.spec.task_template.placement,
-                &|board| board == fire.me.as_str(),
+                &|board| board == input.me.as_str(),
                 Some(&old),
             );
         }
@@ -207,7 +218,7 @@ fn move_objects(
     // A board that still has its replicas can go on with them.
     for volume in saved
         .volumes()
-        .filter(|volume| !fire.is_same_card && volume.copy_on(&fire.me).is_some())
+        .filter(|volume| !input.is_same_card && volume.copy_on(&input.me).is_some())
     {
         let mut volume = (**volume).clone();
         let nodes = volume
@@ -217,7 +228,7 @@ fn move_objects(
             .chain(&mut volume.writer)
             .chain(&mut volume.closing);
         nodes
-            .filter(|node| **node == fire.me)
+            .filter(|node| **node == input.me)
             .for_each(|node| node.clone_from(old_id));
         changes.update(volume);
     }

@@ -1,6 +1,6 @@
 //! What a saved cluster had, matched with its snapshots.
 
-use super::store::Fire;
+use super::store::RecoveryInput;
 use crate::draft::Draft;
 use crate::local_volumes;
 use crate::operations::backups::apps::all_groups;
@@ -19,7 +19,7 @@ pub(super) struct Inventory {
     pub services: Vec<Service>,
 }
 
-pub(super) fn take(draft: &Draft<'_>, fire: &Fire) -> Inventory {
+pub(super) fn take(draft: &Draft<'_>, input: &RecoveryInput) -> Inventory {
     let apps = crate::apps::all(draft);
     let mut inventory = Inventory {
         recovery: Recovery {
@@ -37,9 +37,9 @@ pub(super) fn take(draft: &Draft<'_>, fire: &Fire) -> Inventory {
             .map(|service| (**service).clone())
             .collect(),
     };
-    let chooser = Chooser::new(draft, fire, &mut inventory.recovery);
-    if !fire.is_same_card {
-        inventory.name_anonymous_volumes(draft, fire);
+    let chooser = Chooser::new(draft, input, &mut inventory.recovery);
+    if !input.is_same_card {
+        inventory.name_anonymous_volumes(draft, input);
     }
     for volume in inventory
         .volumes
@@ -67,8 +67,8 @@ pub(super) fn take(draft: &Draft<'_>, fire: &Fire) -> Inventory {
             false,
         );
     }
-    inventory.add_images(fire);
-    inventory.note_others(draft, fire);
+    inventory.add_images(input);
+    inventory.note_others(draft, input);
     // The app with the least data runs first.
     let mut sizes: BTreeMap<Vec<String>, u64> = BTreeMap::new();
     for volume in &inventory.recovery.volumes {
@@ -87,8 +87,8 @@ pub(super) fn take(draft: &Draft<'_>, fire: &Fire) -> Inventory {
 }
 
 impl Inventory {
-    fn name_anonymous_volumes(&mut self, draft: &Draft<'_>, fire: &Fire) {
-        for snapshot in fire.snapshots.iter().rev() {
+    fn name_anonymous_volumes(&mut self, draft: &Draft<'_>, input: &RecoveryInput) {
+        for snapshot in input.snapshots.iter().rev() {
             let mounted = snapshot
                 .tag(SnapshotTag::Mounted)
                 .and_then(|tag| tag.split_once('='));
@@ -127,15 +127,15 @@ impl Inventory {
         }
     }
 
-    fn add_images(&mut self, fire: &Fire) {
-        for image in &fire.images {
+    fn add_images(&mut self, input: &RecoveryInput) {
+        for image in &input.images {
             let name = &image.name;
             let is_its = |one: &&Snapshot| {
                 one.image() == Some(name)
                     && one.tag(SnapshotTag::Image) == Some(&image.image)
                     && one.is_whole()
             };
-            match fire.snapshots.iter().rfind(is_its) {
+            match input.snapshots.iter().rfind(is_its) {
                 Some(snapshot) => self.recovery.images.push(LostImage {
                     name: name.clone(),
                     digest: image.digest.clone(),
@@ -150,11 +150,11 @@ impl Inventory {
     }
 
     /// Names the backups of volumes that the saved cluster did not have.
-    fn note_others(&mut self, draft: &Draft<'_>, fire: &Fire) {
+    fn note_others(&mut self, draft: &Draft<'_>, input: &RecoveryInput) {
         let is_known = |name: &str| {
             self.volumes.iter().any(|volume| volume.name == name) || draft.volume_named(name).is_some()
         };
-        let others = fire
+        let others = input
             .snapshots
             .iter()
             .filter_map(Snapshot::volume)
@@ -168,7 +168,7 @@ impl Inventory {
 
 /// Chooses the snapshot of each copy.
 struct Chooser<'a> {
-    fire: &'a Fire,
+    input: &'a RecoveryInput,
     /// The snapshots of the last moment of each group of apps.
     moments: BTreeMap<String, &'a Snapshot>,
     /// The apps that wait for each volume.
@@ -178,14 +178,14 @@ struct Chooser<'a> {
 }
 
 impl<'a> Chooser<'a> {
-    fn new(draft: &Draft<'_>, fire: &'a Fire, recovery: &mut Recovery) -> Self {
-        let all: Vec<&Snapshot> = fire.snapshots.iter().collect();
+    fn new(draft: &Draft<'_>, input: &'a RecoveryInput, recovery: &mut Recovery) -> Self {
+        let all: Vec<&Snapshot> = input.snapshots.iter().collect();
         let users = draft
             .services()
             .into_iter()
             .map(|service| (service.spec.name.clone(), service.app().to_owned()));
         let mut chooser = Self {
-            fire,
+            input,
             moments: BTreeMap::new(),
             apps: BTreeMap::new(),
             users: users.collect(),
@@ -229,7 +229,7 @@ impl<'a> Chooser<'a> {
     /// The last whole snapshot of a volume that `fits`, or else the last one that does.
     fn last(&self, name: &str, fits: &dyn Fn(&Snapshot) -> bool) -> Option<&'a Snapshot> {
         let fitting = || {
-            self.fire
+            self.input
                 .snapshots
                 .iter()
                 .rev()
@@ -249,7 +249,7 @@ impl<'a> Chooser<'a> {
         let (name, board) = (&volume.name, &copy.board);
         if volume.is_folder() || copy.contents == Contents::Device {
             let is_in_use = copy.users.iter().any(|user| self.app_of(user).is_some());
-            if is_in_use && !(self.fire.is_same_card && copy.node == self.fire.me) {
+            if is_in_use && !(self.input.is_same_card && copy.node == self.input.me) {
                 recovery.missing.push(format!("{} of {board}, as backups don't have it: docker service ps shows how its services continue", volume.title()));
             }
             return;
@@ -296,7 +296,7 @@ impl<'a> Chooser<'a> {
         is_twin: bool,
     ) -> Option<&'r mut LostVolume> {
         let problem = match snapshot {
-            _ if self.fire.without.iter().any(|skipped| skipped == name) => {
+            _ if self.input.without.iter().any(|skipped| skipped == name) => {
                 format!("volume {name} was skipped: bramble restore --volume {name} brings it back")
             }
             None => {
@@ -317,7 +317,7 @@ impl<'a> Chooser<'a> {
                         time: snapshot.timestamp(),
                         snapshot: snapshot.id.clone(),
                         bytes: snapshot.size,
-                        repository: self.fire.repository.clone(),
+                        repository: self.input.repository.clone(),
                     },
                     ..LostVolume::default()
                 });
