@@ -4,7 +4,7 @@ use crate::Adapter;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::StreamExt as _;
-use model::{StepEvent, StepRequest};
+use management::{StepEvent, StepRequest};
 use server::Error;
 use server::backend::Stream;
 use server::backend::operations::Operations;

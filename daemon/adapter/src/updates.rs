@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use controllers::updates::{manifest, refused};
 use futures::TryStreamExt as _;
-use model::BundleManifest;
+use management::BundleManifest;
 use server::Error;
 use server::backend::Stream;
 use server::backend::updates::{Source, Step, Updates};

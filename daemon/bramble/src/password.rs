@@ -5,7 +5,7 @@ use anyhow::{bail, ensure};
 use clap::Args;
 use cli::PagePassword;
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::password;
 use model::settings::{ROUTES_PASSWORD, Setting};
 use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, settings};

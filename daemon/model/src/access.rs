@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 /// The role of a client certificate's holder. Each may do all that the one before it may.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum AccessRole {
     /// Look at everything but secrets, tokens and keys.
@@ -45,7 +45,7 @@ impl std::fmt::Display for AccessRole {
 
 /// A client certificate that was given out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase")]
 pub struct Grant {
     /// Names the certificate: part of its serial number.
@@ -56,10 +56,10 @@ pub struct Grant {
     /// Its holder's role.
     pub role: AccessRole,
     /// The time at which it was given out.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub created_at: Timestamp,
     /// The time at which it expires.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub expires_at: Timestamp,
     /// Taken back before its time.
     #[serde(default)]
@@ -68,7 +68,7 @@ pub struct Grant {
 
 /// A request for a client certificate.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ContextRequest {
     /// The name of its holder.
@@ -81,7 +81,7 @@ pub struct ContextRequest {
 
 /// The credentials of a new client.
 #[derive(Debug, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase")]
 pub struct ClientCredentials {
     /// The cluster's record of the certificate.

@@ -71,7 +71,7 @@ impl AlertSpec {
 /// A receiver of alerts.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AlertTarget {
     /// Its protocol.
@@ -93,7 +93,7 @@ pub struct AlertTarget {
 
 /// The protocol of a target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum TargetKind {
     /// A topic of an ntfy server.
@@ -178,7 +178,7 @@ pub fn check_name(name: &str) -> Result<(), String> {
 /// A regular request by which a service outside the cluster notices that the cluster is dead.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AlertPing {
     /// The URL to get.
@@ -200,7 +200,7 @@ impl AlertPing {
 /// A change of [`AlertSpec`]'s fields of the same names; absent fields stay.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AlertOptions {
     /// The cluster's name in messages.
@@ -226,7 +226,7 @@ pub struct AlertLog {
 /// A condition that has lasted.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Alert {
     /// New for each change, so that a late confirmation of the alert does not count for its all-clear.
@@ -238,7 +238,7 @@ pub struct Alert {
     /// How often it has returned soon after an all-clear.
     pub repeats: u32,
     /// When the condition ended; none while the alert is open.
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub resolved_at: Option<Timestamp>,
     /// The targets that lack its present state.
     pub unsent: BTreeSet<String>,
@@ -246,11 +246,11 @@ pub struct Alert {
 
 /// A lasting failure to reach a target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DeliveryFailure {
     /// When it was recorded.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub since: Timestamp,
     /// The error at that time.
     pub error: String,
@@ -303,7 +303,7 @@ pub enum MessageStatus {
 /// The alerts as users see them, without URLs and logins.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AlertStatus {
     /// The cluster's name in messages.
@@ -321,7 +321,7 @@ pub struct AlertStatus {
 /// A target as users see it.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct TargetStatus {
     /// Its name.
@@ -341,7 +341,7 @@ pub struct TargetStatus {
 /// The ping as users see it.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct PingStatus {
     /// The scheme, host and port of its URL.
@@ -355,7 +355,7 @@ pub struct PingStatus {
 /// The outcome of a test of one target, or of the ping.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct TestResult {
     /// The target's name, or [`PING`].

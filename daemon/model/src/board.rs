@@ -7,7 +7,7 @@ use serde_with::skip_serializing_none;
 /// This board, as `GET /bramble/board` answers.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BoardReport {
     /// Its host name.
@@ -44,14 +44,17 @@ pub struct BoardReport {
     /// Its system.
     pub system: BoardSystem,
     /// Of the board that serves the VPN: the seconds since each device's last handshake, by its public key.
-    #[cfg_attr(test, schemars(with = "Option<std::collections::BTreeMap<String, u32>>"))]
+    #[cfg_attr(
+        feature = "schema",
+        schemars(with = "Option<std::collections::BTreeMap<String, u32>>")
+    )]
     pub device_contacts: Option<crate::remote::Contacts>,
 }
 
 /// The Wi-Fi network for a board's card.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct WifiSettings {
     /// The network's name.
@@ -65,7 +68,7 @@ pub struct WifiSettings {
 
 /// The tasks of a board.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BoardTasks {
     /// Tasks that are to run on it.
@@ -77,7 +80,7 @@ pub struct BoardTasks {
 /// Another board, as it announces itself: a hint, not a proof.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BoardSeen {
     /// Its host name.
@@ -92,7 +95,7 @@ pub struct BoardSeen {
 
 /// The state of a board.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum BoardState {
     /// In no cluster and looking for none: it waits for `docker swarm init` or `join`.
@@ -115,7 +118,7 @@ pub enum BoardState {
 /// The system of a board.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BoardSystem {
     /// The daemon's version.

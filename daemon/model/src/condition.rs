@@ -17,7 +17,7 @@ use std::cmp::Reverse;
 /// One thing that is wrong, or that an owner should know.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Condition {
     /// What kind of problem it is.
@@ -27,7 +27,7 @@ pub struct Condition {
     /// How serious it is.
     pub severity: Severity,
     /// When it began, or was first noticed; absent if that is not known.
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub since: Option<Timestamp>,
     /// What is wrong, without the subject's name.
     pub message: String,
@@ -41,7 +41,7 @@ pub struct Condition {
 
 /// How serious a condition is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase", from = "String")]
 pub enum Severity {
     /// Nothing is broken.
@@ -74,7 +74,7 @@ impl From<String> for Severity {
 
 /// The object that a condition is about. The default is the board that reports the condition.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Subject {
     /// The kind of object.
@@ -88,7 +88,7 @@ pub struct Subject {
 
 /// The kinds of objects that have conditions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum SubjectKind {
     /// A board.

@@ -32,7 +32,7 @@ pub fn disk_of_path(path: &str) -> Option<&str> {
 
 /// The disks of all boards.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DiskList {
     /// The disks, sorted by board.
@@ -44,7 +44,7 @@ pub struct DiskList {
 /// A disk that is plugged into a board, or that the board misses.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DataDisk {
     /// The board's host name.
@@ -86,7 +86,7 @@ pub struct DataDisk {
 
 /// A file system on a disk that is no data disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ReadablePartition {
     /// The file system's UUID or serial number.
@@ -115,7 +115,7 @@ impl ReadablePartition {
 
 /// The state of a disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskState {
     /// No data disk; Bramble leaves it as it is.
@@ -143,7 +143,7 @@ pub enum DiskState {
 /// What is known of a disk's health. Many USB enclosures pass no SMART data on.
 #[skip_serializing_none]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DiskHealth {
     /// The disk's own verdict.
@@ -160,7 +160,7 @@ pub struct DiskHealth {
 
 /// A user's request about a disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub enum DiskAction {
     /// Formats the disk and uses it, if this is still its [`DataDisk::consent`].
     Erase(String),

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 /// One source of the card's key `discovery`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DiscoverySource {
     /// The source's URL, without credentials and options.
@@ -22,7 +22,7 @@ pub struct DiscoverySource {
 
 /// An address that a source gave.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase")]
 pub struct DiscoveryEntry {
     /// The address to try.

@@ -56,7 +56,7 @@ impl std::fmt::Display for FloatingSetting {
 /// ```
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct FloatingStatus {
     /// An address, or `dhcp`.
@@ -74,7 +74,7 @@ pub struct FloatingStatus {
 
 /// The board that holds the floating address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct FloatingHolder {
     /// The id of its node.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// A secret in memory: it serializes (to the sealed log, to a node that needs it), but shows itself in no
 /// log line and no panic.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Hidden<T>(T);
 

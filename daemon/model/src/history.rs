@@ -11,14 +11,14 @@ const MAX_NAME: usize = 128;
 /// One thing that happened.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct HistoryEntry {
     /// Random, and the same in all copies of the entry.
     #[serde(rename = "ID")]
     pub id: String,
     /// The time, by the clock of the board that made the entry.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub at: Timestamp,
     /// What sort of entry it is.
     #[serde(rename = "Type")]
@@ -38,7 +38,7 @@ pub struct HistoryEntry {
     /// Who has asked for it: a certificate's holder, the web page, or a board's socket.
     pub by: Option<String>,
     /// Of the end of a condition: when the condition began.
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub began: Option<Timestamp>,
     /// True for an entry of the leader, which other boards copy.
     pub shared: bool,
@@ -49,7 +49,7 @@ pub struct HistoryEntry {
 
 /// The sorts of entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum EntryType {
     /// A condition began, or became more serious.
@@ -190,7 +190,7 @@ impl HistoryFilter {
 
 /// The reply of [`HISTORY_ROUTE`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct HistoryPage {
     /// The entries, oldest first.

@@ -43,7 +43,7 @@ impl HttpsSettings {
 /// How certificates are ordered.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AcmeSettings {
     /// The URL of the server's directory.
@@ -59,7 +59,7 @@ pub struct AcmeSettings {
 /// A domain, and the access to its DNS records.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct DnsSettings {
     /// The domain in lower case, such as `example.org`.
@@ -78,7 +78,7 @@ pub struct DnsSettings {
 
 /// A way to change DNS records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum DnsProvider {
     /// Dynamic updates, signed with a TSIG key.
@@ -165,7 +165,7 @@ pub enum Challenge {
 
 /// The way in which a certificate is obtained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub enum Source {
     /// From the local authority.
     #[serde(rename = "local")]
@@ -181,7 +181,7 @@ pub enum Source {
 /// The routes with their certificates, and the sources of certificates. It has no secrets.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct HttpsStatus {
     /// All routes, by name.
@@ -211,7 +211,7 @@ impl HttpsStatus {
 
 /// A route and its certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct RouteStatus {
     /// The host name.
@@ -238,7 +238,7 @@ pub struct RouteStatus {
 /// The state of a certificate.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct CertificateStatus {
     /// The name in the certificate, which may be a wildcard.
@@ -248,7 +248,7 @@ pub struct CertificateStatus {
     /// The issuer's name; none without a certificate.
     pub issuer: Option<String>,
     /// The end of the validity; none without a certificate.
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub not_after: Option<Timestamp>,
     /// True if less than a sixth of the lifetime is left: the renewal is overdue.
     pub is_expiring: bool,
@@ -257,13 +257,13 @@ pub struct CertificateStatus {
     /// The reason why the last order failed.
     pub error: Option<String>,
     /// The time of the next order after that failure.
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub retry_at: Option<Timestamp>,
 }
 
 /// The local authority.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AuthorityStatus {
     /// The name that devices show.
@@ -273,7 +273,7 @@ pub struct AuthorityStatus {
     /// The certificate's SHA-256 digest, as devices show it.
     pub fingerprint: String,
     /// The end of the validity.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub not_after: Timestamp,
 }
 

@@ -7,7 +7,7 @@
 
 use crate::network_map::NetworkMap;
 use crate::{
-    BoardReport, Cluster, Condition, Config, CreateRequest, ImageName, LocalVolume, Network, Node, Operation,
+    BoardReport, Cluster, Condition, Config, CreateRequest, ImageName, LocalVolume, Network, Node,
     ReplicatedVolume, Secret, Service, ServiceSpec, Task, any_case,
 };
 use serde::Serialize;
@@ -40,7 +40,6 @@ pub fn instantiate(text: &[u8]) -> impl Sized {
         round_trip::<Network>,
         round_trip::<NetworkMap>,
         round_trip::<Node>,
-        round_trip::<Operation>,
         round_trip::<ReplicatedVolume>,
         round_trip::<Secret>,
         round_trip::<Service>,
@@ -49,7 +48,8 @@ pub fn instantiate(text: &[u8]) -> impl Sized {
     (requests, objects)
 }
 
-fn round_trip<T: Serialize + DeserializeOwned>(text: &[u8]) -> Result<(Vec<u8>, Value)> {
+#[doc(hidden)]
+pub fn round_trip<T: Serialize + DeserializeOwned>(text: &[u8]) -> Result<(Vec<u8>, Value)> {
     let object: T = serde_json::from_slice(text)?;
     Ok((serde_json::to_vec(&object)?, serde_json::to_value(&object)?))
 }

@@ -24,7 +24,7 @@ pub struct JoinKeyUpdate {
 
 /// The answer to `GET /bramble/keys`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct KeyStatus {
     /// The cluster's name.
@@ -41,7 +41,7 @@ pub struct KeyStatus {
 
 /// A node's part in a rotation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct NodeKeyStatus {
     /// The node.

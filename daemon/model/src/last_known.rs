@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// The managers that are missing, and the apps in a manager's own store. Other managers may have newer changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct LastKnown {
     /// The host names of the managers that do not answer.
@@ -18,7 +18,7 @@ pub struct LastKnown {
 
 /// An app, with the ways to open it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct KnownApp {
     /// Its name.

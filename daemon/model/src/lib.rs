@@ -21,7 +21,6 @@
 //! | `Node::membership`, `Cluster::keys` | the leader's `role_manager` |
 //! | `ReplicatedVolume::copies`, `::writer`, `::epoch` … | the leader's plan; that a copy is outdated: also the leader, for the writer |
 //! | `LocalVolume` | the leader's plan, from inventories and tasks; which copy counts: also the user, through `controlapi` |
-//! | `Operation::status` | the leader's plan |
 //! | `Alerting::log` | the leader's alerts; its list of targets: also `controlapi`, with the spec |
 //! | `RemoteAccess` | the user, through `controlapi`; its `record` and the devices' last contacts: the leader's loops |
 //! | `Certificate`, `HttpsSettings::authority`, `::account` | the leader's `certificates`; requests for a replacement: the user, through `controlapi` |
@@ -32,10 +31,9 @@
 pub mod access;
 pub mod alert;
 pub mod any_case;
-pub mod api;
-mod app;
 mod app_update;
 mod backoff;
+mod backup_place;
 pub mod board;
 mod checkup;
 pub mod cluster;
@@ -46,7 +44,6 @@ mod container_id;
 mod copy_files;
 pub mod create_request;
 mod data_disk;
-mod deployment;
 mod discovery;
 mod disk;
 pub mod distribution;
@@ -87,7 +84,6 @@ pub mod network;
 pub mod network_map;
 pub mod node;
 pub mod null;
-mod operation;
 pub mod password;
 mod path;
 mod platform;
@@ -102,9 +98,12 @@ mod replicated_volume;
 mod resources;
 mod restart;
 pub mod route;
+#[cfg(feature = "schema")]
+mod schema;
 pub mod secret;
 pub mod service;
 pub mod settings;
+mod size;
 mod snapshot;
 pub mod standalone;
 pub mod subnet;
@@ -112,15 +111,16 @@ pub mod takeover;
 mod task;
 pub mod trust;
 mod update;
+mod url;
 pub mod volume;
 mod volume_driver;
 mod volume_files;
 pub mod wireguard;
 
 pub use access::*;
-pub use app::*;
 pub use app_update::*;
 pub use backoff::Backoff;
+pub use backup_place::BackupPlace;
 pub use board::{Ailment, BoardReport, BoardSeen, BoardState, BoardSystem, BoardTasks, Unfit, WifiSettings};
 pub use checkup::*;
 pub use cluster::*;
@@ -133,7 +133,6 @@ pub use container_id::{container_id, is_short_id};
 pub use copy_files::CopyFilesState;
 pub use create_request::*;
 pub use data_disk::*;
-pub use deployment::*;
 pub use discovery::{DiscoveryEntry, DiscoverySource};
 pub use disk::DiskFault;
 pub use driver::Driver;
@@ -169,10 +168,12 @@ pub use mount::*;
 pub use network::*;
 pub use node::*;
 pub use null::null_is_default;
-pub use operation::*;
 pub use path::path_parts;
 pub use port_range::*;
-pub use protocol::{Protocol, SYSTEM_LABEL, TRIAL_LABEL, VERSION_LINE};
+pub use protocol::{
+    Protocol, RELEASES_URL, SYSTEM_LABEL, TRIAL_LABEL, UPDATE_FAILED_LABEL, UPDATE_IMPOSSIBLE_LABEL,
+    VERSION_LINE,
+};
 pub use push::*;
 pub use ratio::{Ratio, failure_ratio};
 pub use redact::Redactor;
@@ -182,6 +183,7 @@ pub use resources::*;
 pub use restart::{Restart, RestartName};
 pub use secret::*;
 pub use service::*;
+pub use size::size_in_words;
 pub use snapshot::*;
 pub use standalone::{CONTAINER_NAME_LENGTH, ContainerImage, Standalone, StandaloneChange};
 pub use subnet::{BOARD_SUBNET, NAME_SERVER, Subnet, SubnetError};
@@ -189,6 +191,7 @@ pub use takeover::TakeoverStatus;
 pub use task::*;
 pub use trust::TrustedWorkers;
 pub use update::*;
+pub use url::{percent_encoded, url_without_secrets};
 pub use volume::*;
 pub use volume_driver::VolumeDriver;
 pub use volume_files::*;

@@ -14,7 +14,7 @@ pub const MAX_INVENTORY: usize = 2048;
 /// All local volumes of one name, or all boards' folders at one path.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct LocalVolume {
     /// The volume's name, or the folder's absolute path.
@@ -35,7 +35,7 @@ pub struct LocalVolume {
 /// One board's copy of a local volume or folder.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct LocalCopy {
     /// Its board.
@@ -51,7 +51,7 @@ pub struct LocalCopy {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub users: BTreeSet<VolumeUser>,
     /// Its creation time, by its board's clock.
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub created_at: Option<Timestamp>,
     /// The [`VolumeInventory::disk`] on which it was last seen.
     pub disk: Option<String>,
@@ -61,13 +61,13 @@ pub struct LocalCopy {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_offline: bool,
     /// The time at which an operation put files there, until the board reports them: an older inventory may still be under way.
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub arrived_at: Option<Timestamp>,
 }
 
 /// What a copy holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Contents {
     /// No files, and no task that could write some.
@@ -96,7 +96,7 @@ impl Contents {
 
 /// A program that has data in a copy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub enum VolumeUser {
     /// A service by its name; with the slot if it runs several tasks at a time.
     Service(String, Option<u64>),
@@ -126,11 +126,11 @@ impl VolumeUser {
 
 /// A backup of a volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct VolumeBackup {
     /// The time at which it was made.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub time: Timestamp,
     /// The id of its snapshot.
     pub snapshot: String,

@@ -14,7 +14,7 @@ pub fn time_or_none(at: Option<Timestamp>) -> String {
 /// An object's version: the store's index at its last change. An update names the version it was made
 /// from; if the object has moved on since, it is refused ("update out of sequence").
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Version {
     /// The index of the store's transaction that wrote the object last. Zero is absent, as in Docker's JSON.
@@ -29,16 +29,16 @@ fn is_zero(index: &u64) -> bool {
 
 /// Version and times, flattened into each object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Meta {
     /// The object's version; written by `state` when a transaction is applied.
     pub version: Version,
     /// The object's creation time.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub created_at: Timestamp,
     /// The time of its last change.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub updated_at: Timestamp,
 }
 

@@ -15,10 +15,16 @@ pub const VERSION_LINE: &str = concat!(env!("CARGO_PKG_VERSION"), " (node protoc
 pub const SYSTEM_LABEL: &str = "bramble.system";
 /// The engine label of a board whose system is on trial, and may be rolled back.
 pub const TRIAL_LABEL: &str = "bramble.trial";
+/// The engine label that says why a board cannot be updated at all.
+pub const UPDATE_IMPOSSIBLE_LABEL: &str = "bramble.update.impossible";
+/// The engine label that says why a board's last update failed.
+pub const UPDATE_FAILED_LABEL: &str = "bramble.update.failed";
+/// The URL of the latest release's bundle: an engine label from a board's image, and a label of the cluster that overrides it.
+pub const RELEASES_URL: &str = "bramble.releases.url";
 
 /// A version of the protocol between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Protocol(pub u32);
 

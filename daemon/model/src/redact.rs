@@ -1,6 +1,6 @@
 //! Removes known secrets from texts that other programs wrote.
 
-use crate::api::percent_encoded;
+use crate::percent_encoded;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use std::cmp::Reverse;

@@ -49,31 +49,31 @@ impl RemoteAccess {
 /// A phone or computer that may use the VPN.
 #[skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase")]
 pub struct VpnDevice {
     /// Its name.
     pub name: String,
     /// Its public key. The cluster never gets the private key.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub public_key: WireguardKey,
     /// Its address inside the VPN.
     pub address: Ipv4Addr,
     /// The subnet that it may reach beside the cluster's apps.
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub lan: Option<Subnet>,
     /// The time at which it was added.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub created_at: Timestamp,
     /// The time of its last handshake. The stored time may be an hour behind.
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub last_contact: Option<Timestamp>,
 }
 
 /// The public name's record at the DNS provider.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AddressRecord {
     /// The name.
@@ -87,13 +87,13 @@ pub struct AddressRecord {
 /// A request for a new device.
 #[skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase")]
 pub struct NewDevice {
     /// Its name.
     pub name: String,
     /// Its public key.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub public_key: WireguardKey,
     /// True if it may reach the whole subnet of the floating address.
     #[serde(default)]
@@ -105,13 +105,13 @@ pub struct NewDevice {
 /// Access from outside, without secrets.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct RemoteStatus {
     /// The devices, by name.
     pub devices: Vec<VpnDevice>,
     /// The cluster's public key; none without devices.
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub public_key: Option<WireguardKey>,
     /// The name or address at which devices find the home.
     pub public_name: Option<String>,

@@ -205,7 +205,7 @@ impl ReplicatedVolume {
 /// The user's specification of a replicated volume.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ReplicatedVolumeSpec {
     /// Its name, unique in the cluster.

@@ -12,7 +12,7 @@ use std::str::FromStr;
 
 /// The clients that a route, or a published port at an IPv6 address, answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Reach {
     /// Clients with a private address, or in one of the board's subnets.

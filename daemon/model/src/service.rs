@@ -54,6 +54,19 @@ pub struct Service {
 }
 
 impl Service {
+    /// The name of its app: that of its stack or Compose project, or else its own.
+    pub fn app(&self) -> &str {
+        let project = || {
+            let labels = self.spec.task_template.container_spec.as_ref()?.labels.as_ref()?;
+            labels.get(PROJECT_LABEL).map(String::as_str)
+        };
+        match self.standalone {
+            Some(_) => project(),
+            None => self.spec.stack(),
+        }
+        .unwrap_or(&self.spec.name)
+    }
+
     /// Keeps each login with its registry. Call it before `next` becomes the spec, and the spec the previous one.
     pub fn switch_registry_auth(&mut self, next: &ServiceSpec) {
         let earlier = self.previous_registry_auth.take();
@@ -185,6 +198,8 @@ pub struct ReplicatedJob {
 
 /// The label by which `docker stack` marks what belongs to a stack.
 pub const STACK_LABEL: &str = "com.docker.stack.namespace";
+/// The label of the containers, networks and volumes of `docker compose`.
+pub const PROJECT_LABEL: &str = "com.docker.compose.project";
 
 impl TaskSpec {
     /// The volumes that its container mounts by their names.
@@ -202,6 +217,23 @@ impl TaskSpec {
 }
 
 impl ServiceSpec {
+    /// Sets the IDs of its secrets and configs by their names. An unknown name gets an empty ID, which the leader refuses.
+    pub fn resolve_references(
+        &mut self,
+        secret_id: &dyn Fn(&str) -> Option<String>,
+        config_id: &dyn Fn(&str) -> Option<String>,
+    ) {
+        let Some(container) = &mut self.task_template.container_spec else {
+            return;
+        };
+        for used in container.secrets.iter_mut().flatten() {
+            used.secret_id = secret_id(&used.secret_name).unwrap_or_default().into();
+        }
+        for used in container.configs.iter_mut().flatten() {
+            used.config_id = config_id(&used.config_name).unwrap_or_default().into();
+        }
+    }
+
     /// The registry of its image.
     pub fn registry(&self) -> &str {
         crate::split_registry(self.image()).0

@@ -7,7 +7,7 @@ use serde_with::skip_serializing_none;
 /// What a takeover by this board would do now.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct TakeoverStatus {
     /// True if this board has a complete copy of the store.
@@ -15,7 +15,7 @@ pub struct TakeoverStatus {
     /// The manager's host name; empty unless this board is a standby.
     pub manager: String,
     /// The time of the manager's last message; absent if there was none since this board's daemon started.
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub last_contact: Option<Timestamp>,
     /// The reason why a takeover is refused.
     pub refusal: Option<String>,

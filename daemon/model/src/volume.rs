@@ -179,6 +179,11 @@ pub fn check_volume_options(options: &Labels) -> Result<(), String> {
     Ok(())
 }
 
+/// True of the generated name of an anonymous volume.
+pub fn is_anonymous_name(name: &str) -> bool {
+    name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

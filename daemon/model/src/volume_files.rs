@@ -1,8 +1,7 @@
 //! The files in a volume, as users browse and change them. A path is relative to the volume, with `/` between its names.
 
-use crate::api::{self, Call};
+use crate::Timestamp;
 use crate::errdefs::Error;
-use crate::{NodeId, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -11,7 +10,7 @@ const RAW_BYTES: u32 = 0x10_FE00;
 
 /// A file or folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct FileEntry {
     /// Its name, as [`file_name_text`] writes it.
@@ -21,13 +20,13 @@ pub struct FileEntry {
     /// A file's size in bytes.
     pub size: u64,
     /// The time of its last change.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub modified: Timestamp,
 }
 
 /// The kind of an entry. Only files and folders can be opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum FileKind {
     /// A regular file.
@@ -45,7 +44,7 @@ pub enum FileKind {
 /// The entry at a path, and one page of a folder's entries.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct FileListing {
     /// The entry at the path.
@@ -60,7 +59,7 @@ pub struct FileListing {
 
 /// A change that needs no content.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub enum FileChange {
     /// Makes a folder, and those above it.
     MakeFolder(String),
@@ -99,7 +98,7 @@ pub enum Replace {
 
 /// How far an upload has come.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct UploadStatus {
     /// The offset at which the upload continues.
@@ -108,43 +107,8 @@ pub struct UploadStatus {
     pub is_done: bool,
 }
 
-/// The copy of a disk's files into a volume of the same board.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "PascalCase", default)]
-pub struct Import {
-    /// The board.
-    pub node: NodeId,
-    /// The [`crate::ReadablePartition::id`].
-    pub partition: String,
-    /// The folder on the partition whose content is copied.
-    pub from: String,
-    /// The volume.
-    pub volume: String,
-    /// The folder in the volume.
-    pub to: String,
-}
-
 impl FileUpload {
-    /// The request for a volume of a node.
-    pub fn call(&self, node: &str, volume: &str) -> Call<UploadStatus> {
-        let replace = match self.replace {
-            Replace::Nothing => None,
-            Replace::Any => Some("any".to_owned()),
-            Replace::Version(time) => Some(time.to_string()),
-        };
-        api::write_file(
-            node,
-            volume,
-            &self.path,
-            self.size,
-            &self.modified.to_string(),
-            self.offset,
-            replace.as_deref(),
-        )
-    }
-
-    /// Reads the parameters of [`Self::call`].
+    /// Reads the parameters of a request.
     ///
     /// # Errors
     /// The parameter that is invalid.

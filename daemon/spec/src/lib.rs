@@ -37,7 +37,6 @@ pub mod owner_settings;
 mod placement;
 mod references;
 mod replicated_volume;
-pub mod rollout;
 mod schedule;
 mod size;
 pub mod template;

@@ -51,10 +51,16 @@ pub fn building(program: impl AsRef<Path>) -> Command {
     command
 }
 
-/// Builds the daemon, with the one feature that its crates' tests need of their dependencies: without it, tokio
+/// Builds the daemon, with the features that its crates' tests need of their dependencies: without them, tokio
 /// and the thirty crates above it, ours among them, are built a second time after `cargo test`.
 pub fn build_daemon() -> Command {
-    cargo(&["build", "--package", DAEMON, "--features", "tokio/test-util"])
+    cargo(&[
+        "build",
+        "--package",
+        DAEMON,
+        "--features",
+        "tokio/test-util,model/schema",
+    ])
 }
 
 /// The daemon: `BRAMBLE_BIN`, or what `cargo build` makes.

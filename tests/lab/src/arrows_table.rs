@@ -9,10 +9,14 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("atomicfile", &[]),
     ("exec", &["model"]),
     ("fsutil", &["exec", "model"]),
+    ("management", &["model"]),
     ("model", &[]),
     ("spec", &["model"]),
     // hardware
-    ("appliance", &["atomicfile", "card", "client", "fsutil", "model"]),
+    (
+        "appliance",
+        &["atomicfile", "card", "client", "fsutil", "management", "model"],
+    ),
     ("card", &["model"]),
     // network
     ("acme", &["model", "outgoing", "resolver"]),
@@ -69,13 +73,17 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ),
     // cluster
     ("agent", &["atomicfile", "exec", "model", "rpc"]),
-    ("controlapi", &["model", "pki", "plan", "spec", "state"]),
-    ("executor", &["model"]),
+    (
+        "controlapi",
+        &["management", "model", "pki", "plan", "spec", "state"],
+    ),
+    ("executor", &["management", "model"]),
     (
         "manager",
         &[
             "acme",
             "controlapi",
+            "management",
             "model",
             "netstate",
             "pki",
@@ -97,6 +105,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "discovery",
             "exec",
             "floating",
+            "management",
             "manager",
             "model",
             "pki",
@@ -109,22 +118,33 @@ pub const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("pki", &["atomicfile", "model"]),
-    ("plan", &["model", "spec", "state"]),
+    ("plan", &["management", "model", "spec", "state"]),
     ("rpc", &["admission", "model", "pki"]),
-    ("state", &["model"]),
+    ("state", &["management", "model"]),
     ("store", &["atomicfile", "model", "state"]),
     // api
-    ("builder", &["client", "httpd", "images", "model", "server"]),
+    (
+        "builder",
+        &["client", "httpd", "images", "management", "model", "server"],
+    ),
     ("containers", &["controlapi", "exec", "model", "spec"]),
     ("httpd", &["admission", "exec", "model", "spec"]),
     (
         "server",
-        &["containers", "controlapi", "exec", "httpd", "model", "spec"],
+        &[
+            "containers",
+            "controlapi",
+            "exec",
+            "httpd",
+            "management",
+            "model",
+            "spec",
+        ],
     ),
     // clients
-    ("apps", &["client", "model", "spec"]),
-    ("cli", &["apps", "client", "model", "workflows"]),
-    ("client", &["model"]),
+    ("apps", &["client", "management", "model", "spec"]),
+    ("cli", &["apps", "client", "management", "model", "workflows"]),
+    ("client", &["management", "model"]),
     (
         "web",
         &[
@@ -134,12 +154,13 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "card",
             "client",
             "httpd",
+            "management",
             "model",
             "spec",
             "workflows",
         ],
     ),
-    ("workflows", &["client", "model", "spec"]),
+    ("workflows", &["client", "management", "model"]),
     // These connect the wings.
     (
         "controllers",
@@ -158,6 +179,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "history",
             "httpd",
             "images",
+            "management",
             "manager",
             "model",
             "node",
@@ -183,6 +205,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "fsutil",
             "history",
             "httpd",
+            "management",
             "manager",
             "model",
             "node",
@@ -257,7 +280,16 @@ pub const OWNED: [(&str, &[&str]); 7] = [
 pub const FOR_TESTS: [&str; 4] = ["lab-library", "machine", "lab", "verdict"];
 
 /// Crates that only compute.
-pub const PURE: [&str; 7] = ["model", "spec", "state", "plan", "controlapi", "card", "netstate"];
+pub const PURE: [&str; 8] = [
+    "model",
+    "management",
+    "spec",
+    "state",
+    "plan",
+    "controlapi",
+    "card",
+    "netstate",
+];
 
 /// Crates that a pure crate may not depend on.
 pub const UNSEEN_BY_PURE: [&str; 2] = ["tokio", "tracing"];

@@ -207,7 +207,7 @@ async fn configure(engine: &ApiClient, container: &str, registries: &Config) {
     let sent = async {
         let archive = client::Upload::bytes(settings::archive(registries, &authorities)?);
         engine
-            .upload(model::api::Call::<()>::new("PUT", &path), archive, |_| {})
+            .upload(management::api::Call::<()>::new("PUT", &path), archive, |_| {})
             .await
     };
     if let Err(error) = sent.await {

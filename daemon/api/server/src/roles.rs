@@ -1,4 +1,4 @@
-//! Roles of clients: tables from route to the least role, here for Docker's routes and in `model::api` for Bramble's. Other routes are for administrators.
+//! Roles of clients: tables from route to the least role, here for Docker's routes and in `management::api` for Bramble's. Other routes are for administrators.
 //!
 //! A client of the unix socket is an administrator, as in Docker. A TCP client has the role in its certificate. A follower checks a
 //! request before forwarding it, and names the client's role in a header, which is only trusted from managers.
@@ -225,7 +225,7 @@ const DEPLOY: &[(Method, &str)] = &[
 pub fn least(method: &Method, path: &str) -> AccessRole {
     let looks = [Method::GET, Method::HEAD].contains(method);
     let asked = if looks { "GET" } else { method.as_str() };
-    let mut own = model::api::ROUTES
+    let mut own = management::api::ROUTES
         .iter()
         .filter(|_| path.starts_with("/bramble/"));
     if let Some(route) = own.find(|route| route.method == asked && matches(route.path, path)) {

@@ -25,7 +25,7 @@ pub async fn apply(api: &ApiClient, check: &Check) -> Result<u32, Error> {
         return Ok(newest.number);
     }
     let deployment = deployment::of(check)?;
-    api.call(model::api::deploy(&deployment)).await?;
+    api.call(management::api::deploy(&deployment)).await?;
     Box::pin(tidy(api, check)).await;
     Ok(cluster.next_version())
 }

@@ -5,8 +5,9 @@ use crate::api::{self, items, text};
 use crate::translate::Wanted;
 use crate::versions::{self, Version};
 use client::ApiClient;
+use management::AppStatus;
 use model::errdefs::Error;
-use model::{AppStatus, Node, PROJECT_LABEL, Service};
+use model::{Node, PROJECT_LABEL, Service};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 

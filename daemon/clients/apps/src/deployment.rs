@@ -5,8 +5,9 @@ use crate::check::Check;
 use crate::images::Pinned;
 use crate::plan::{Action, Kind};
 use crate::versions::{self, Record};
+use management::{DeployedService, Deployment, ServiceRevision};
 use model::errdefs::Error;
-use model::{DeployedService, Deployment, Service, ServiceRevision, ServiceSpec};
+use model::{Service, ServiceSpec};
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 

@@ -41,7 +41,7 @@ pub(crate) async fn shortage(
         return None;
     }
     // The plan is valid without this advice.
-    let list = api.call(model::api::disks()).await.ok()?;
+    let list = api.call(management::api::disks()).await.ok()?;
     advice(&boards, &list.disks).map(|text| Problem::new(Severity::Warning, None, text))
 }
 

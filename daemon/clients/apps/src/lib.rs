@@ -51,7 +51,7 @@ pub use disks::roomiest_disk;
 pub use list::{App, AppKind, Member, group, list};
 pub use load::{OVERRIDE_PREFIX, plain_variables};
 pub use loader::Loader;
-pub use model::APP_LABEL;
+pub use management::APP_LABEL;
 pub use names::suggest_name;
 pub use plan::{Action, Kind, Step};
 pub use problem::{Field, Problem, Severity};

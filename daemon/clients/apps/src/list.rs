@@ -4,8 +4,9 @@ use crate::APP_LABEL;
 use crate::api::{self, text};
 use crate::{cluster, status, versions};
 use client::ApiClient;
+use management::{APP_ORIGIN_LABEL, APP_VERSION_LABEL, AppStatus};
 use model::errdefs::Error;
-use model::{APP_ORIGIN_LABEL, APP_VERSION_LABEL, AppStatus, PROJECT_LABEL, Service};
+use model::{PROJECT_LABEL, Service};
 use serde_json::Value as Json;
 
 /// Services or containers that belong together.

@@ -62,7 +62,7 @@ pub async fn start_removal(api: &ApiClient, name: &str, forgets: bool) -> Result
     let operation = if nodes.iter().all(knows_removals) {
         let id = OperationId::generate(&mut rand::rng());
         retry(
-            || api.call(model::api::remove_app(name, id.as_str(), forgets)),
+            || api.call(management::api::remove_app(name, id.as_str(), forgets)),
             drop,
         )
         .await?;

@@ -4,14 +4,14 @@ use crate::check::Check;
 use crate::problem::{Problem, Severity};
 use crate::{deployment, lines};
 use client::ApiClient;
-use model::DeploymentRemark;
+use management::DeploymentRemark;
 use model::errdefs::Error;
 
 /// The problems that the leader finds. `is_stored`: the source comes from the cluster, where a
 /// user with a lower role may have put it.
 pub(crate) async fn problems(api: &ApiClient, check: &Check, is_stored: bool) -> Result<Vec<Problem>, Error> {
     let review = match api
-        .call(model::api::check_deployment(&deployment::of(check)?))
+        .call(management::api::check_deployment(&deployment::of(check)?))
         .await
     {
         Ok(review) => review,

@@ -2,12 +2,12 @@
 
 use client::ApiClient;
 use http::Method;
+use management::{AppStatus, AppWish};
 use model::errdefs::Error;
-use model::{AppStatus, AppWish};
 
 /// All apps, or the one with this name; none from a board or leader of an earlier release.
 pub(crate) async fn query(api: &ApiClient, name: Option<&str>) -> Result<Vec<AppStatus>, Error> {
-    match api.call(model::api::apps(name)).await {
+    match api.call(management::api::apps(name)).await {
         // Unknown routes are for administrators, so other roles get 403.
         Err(error) if matches!(error.status(), 403 | 404) => Ok(Vec::new()),
         answer => answer,
@@ -34,9 +34,9 @@ pub async fn set_running(api: &ApiClient, app: &AppStatus, is_running: bool) -> 
     let verb = if is_running { AppWish::Start } else { AppWish::Stop }.as_str();
     if !app.services.is_empty() || app.containers.is_empty() {
         let call = if is_running {
-            model::api::start_app
+            management::api::start_app
         } else {
-            model::api::stop_app
+            management::api::stop_app
         };
         api.call(call(&app.app.name)).await?;
     }

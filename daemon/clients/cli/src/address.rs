@@ -3,7 +3,7 @@
 use anyhow::{Context as _, bail};
 use clap::Subcommand;
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::{FloatingSetting, FloatingStatus};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

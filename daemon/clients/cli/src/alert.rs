@@ -6,11 +6,11 @@ use anyhow::ensure;
 use clap::{Args, Subcommand, ValueEnum};
 use client::ApiClient;
 use jiff::SignedDuration;
+use management::api;
 use model::alert::{
     AlertOptions, AlertPing, AlertStatus, AlertTarget, ChatService, DeliveryFailure, PING, TargetKind,
     TestResult, check_name, one_line,
 };
-use model::api;
 use model::{Hidden, first_names};
 use std::path::{Path, PathBuf};
 

@@ -13,11 +13,9 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Subcommand;
 use client::ApiClient;
 use futures::future::join_all;
-use model::api;
-use model::{
-    AppUpdateMode, ImageUpdateState, ImageUpdateStatus, OperationSpec, RestoreApp, Service, Timestamp,
-    UpdateApp, first_names, short_digest, tag_and_digest,
-};
+use management::api;
+use management::{ImageUpdateState, ImageUpdateStatus, OperationSpec, RestoreApp, UpdateApp};
+use model::{AppUpdateMode, Service, Timestamp, first_names, short_digest, tag_and_digest};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, bail};
 use clap::{Subcommand, ValueEnum};
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::{AccessRole, Grant};
 use std::fs::OpenOptions;
 use std::io::Write;

@@ -3,8 +3,9 @@
 use crate::terminal::{ago, table};
 use clap::Subcommand;
 use client::ApiClient;
+use management::api;
+use model::Timestamp;
 use model::remote::{RemoteStatus, VpnDevice};
-use model::{Timestamp, api};
 use std::io::IsTerminal as _;
 use workflows::device;
 

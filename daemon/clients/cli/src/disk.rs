@@ -5,7 +5,7 @@ use crate::terminal::{show_progress, size, table};
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::{DataDisk, DiskAction, DiskList, DiskState};
 
 pub(crate) const EXAMPLES: &str = "\

@@ -3,7 +3,7 @@
 use crate::terminal::table;
 use clap::Args;
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::{HistoryEntry, HistoryPage};
 use std::path::PathBuf;
 

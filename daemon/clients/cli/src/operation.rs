@@ -4,9 +4,10 @@ use crate::terminal::{ago, show_progress, size};
 use clap::Subcommand;
 use client::ApiClient;
 use client::operations::{NotDone, Polled, Watch, check_done, retry};
-use model::api;
+use management::api;
+use management::{Operation, OperationSpec, OperationState};
 use model::errdefs::Error;
-use model::{Operation, OperationId, OperationSpec, OperationState, Timestamp};
+use model::{OperationId, Timestamp};
 use std::io::IsTerminal as _;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -271,7 +272,7 @@ fn table(all: Vec<Operation>, quiet: bool, now: Timestamp) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{Move, Phase, Progress, Waiting};
+    use management::{Move, Phase, Progress, Waiting};
 
     fn check() -> Operation {
         Operation::new(

@@ -4,8 +4,8 @@ use crate::question::confirm;
 use anyhow::bail;
 use clap::Args;
 use client::ApiClient;
+use management::api;
 use model::TakeoverStatus;
-use model::api;
 use std::path::PathBuf;
 
 pub const EXAMPLES: &str = "\

@@ -1,6 +1,6 @@
 //! The client of the Engine API, for the commands of `bramble`, the web page, the builder and the health check after an update.
 //!
-//! Requests to Bramble's own routes are the typed calls of [`model::api`]. Docker's routes are asked by their paths.
+//! Requests to Bramble's own routes are the typed calls of [`management::api`]. Docker's routes are asked by their paths.
 
 mod change;
 mod host;
@@ -19,7 +19,7 @@ use futures::StreamExt as _;
 use host::connect_unix;
 use http::{Method, Request, Response, StatusCode, header};
 use hyper_util::rt::TokioIo;
-use model::api::Call;
+use management::api::Call;
 use model::errdefs::{Error, REASON_HEADER, Reason};
 use model::{AccessRole, InProcess, ListReader};
 use serde::de::DeserializeOwned;

@@ -1,8 +1,9 @@
 //! Starts and follows operations, through elections and restarts of the daemon that is asked.
 
 use crate::{ApiClient, is_missing};
+use management::{Operation, OperationState, api};
+use model::Backoff;
 use model::errdefs::{Error, Reason};
-use model::{Backoff, Operation, OperationState, api};
 use std::fmt;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -156,7 +157,8 @@ impl std::error::Error for NotDone {}
 mod tests {
     use super::*;
     use http::StatusCode;
-    use model::{AccessRole, OperationSpec, Timestamp};
+    use management::OperationSpec;
+    use model::{AccessRole, Timestamp};
     use std::future::ready;
 
     /// A cluster that answers with one of these statuses in each minute. Afterwards its operation is done.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
 use http::{Extensions, HeaderValue, Request, header};
-use model::api::Call;
+use management::api::Call;
 use model::errdefs::Error;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

@@ -6,7 +6,7 @@ use crate::sessions::Sessions;
 use admission::SignInThrottle;
 use axum::http::{HeaderMap, header};
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::errdefs::{Error, Reason};
 use model::password;
 use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, HistoryEntry, Severity, Timestamp};

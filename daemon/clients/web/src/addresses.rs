@@ -3,8 +3,8 @@
 use crate::boards::Level;
 use crate::refusal::Refusal;
 use client::ApiClient;
+use management::api;
 use model::Timestamp;
-use model::api;
 use model::errdefs::Error;
 use model::https::{CertificateStatus, RouteStatus, is_within};
 use model::remote::{INTERNAL_DOMAIN, VPN_ADDRESS};

@@ -4,12 +4,13 @@ use crate::conditions;
 use crate::refusal::readable;
 use client::ApiClient;
 use futures::future::join_all;
-use model::api;
+use management::Operation;
+use management::api;
 use model::errdefs::Error;
 use model::https::HttpsStatus;
 use model::{
-    AccessRole, BoardReport, Condition, FloatingStatus, Labels, Node, NodeId, NodeState, Operation, Service,
-    Task, Timestamp,
+    AccessRole, BoardReport, Condition, FloatingStatus, Labels, Node, NodeId, NodeState, Service, Task,
+    Timestamp,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -4,7 +4,7 @@ use crate::place::escape;
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
 use client::ApiClient;
-use model::api::Call;
+use management::api::Call;
 use model::errdefs::Error;
 use parking_lot::Mutex;
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! Operations as a person reads them. Pure.
 
 use crate::boards::Level;
-use model::{Operation, OperationState};
+use management::{Operation, OperationState};
 use std::cmp::Reverse;
 
 /// All operations: those under way first, and the newest first.
@@ -34,7 +34,8 @@ pub(crate) fn can_be_cancelled(operation: &Operation) -> bool {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use model::{Move, OperationSpec, Timestamp};
+    use management::{Move, OperationSpec};
+    use model::Timestamp;
 
     /// An operation that began, and was last changed, at this hour.
     pub(crate) fn operation(id: &str, hour: i64, state: OperationState) -> Operation {

@@ -127,7 +127,11 @@ async fn routes_authority(State(page): State<Arc<Page>>) -> Result<Response, Ref
     // The API's error may name boards, which only users who have signed in may see.
     let unknown =
         |_| Error::Unavailable("This board cannot reach the cluster's leader. Try another board.".to_owned());
-    let status: HttpsStatus = page.engine.call(model::api::https()).await.map_err(unknown)?;
+    let status: HttpsStatus = page
+        .engine
+        .call(management::api::https())
+        .await
+        .map_err(unknown)?;
     let missing =
         || Error::NotFound("The cluster has no local authority until a service has a route.".to_owned());
     let certificate = status.authority.ok_or_else(missing)?.certificate;

@@ -31,7 +31,7 @@ impl View<'_> {
     }
 
     /// The reply to a `GET` of the API, or else the note to show in its place.
-    pub fn call<T: DeserializeOwned>(&self, call: model::api::Call<T>) -> Result<T, Markup> {
+    pub fn call<T: DeserializeOwned>(&self, call: management::api::Call<T>) -> Result<T, Markup> {
         self.get(Query::Api(call.uri))
     }
 

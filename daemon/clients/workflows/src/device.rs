@@ -1,9 +1,10 @@
 //! Adds a device to the VPN. Its private key is made here, and goes only into the device's file.
 
 use client::ApiClient;
+use management::api;
 use model::errdefs::Error;
 use model::remote::{NewDevice, RemoteStatus, VPN_ADDRESS, VpnDevice};
-use model::{Hidden, Subnet, WireguardPair, api};
+use model::{Hidden, Subnet, WireguardPair};
 use qrcodegen::{QrCode, QrCodeEcc};
 
 /// The light border that scanners need around a QR code, in modules.

@@ -2,7 +2,7 @@
 
 use crate::backup::{Settings, snapshots};
 use client::{ApiClient, Upload};
-use model::api;
+use management::api;
 use model::errdefs::Error;
 use model::{FileUpload, Node, Replace, Timestamp, Volume};
 
@@ -91,7 +91,7 @@ impl Place {
         );
         let content = Upload::stream(api_client.open(api::backup_work(&request)).await?);
         api_client
-            .put(upload.call(&self.node, &self.volume), content)
+            .put(api::upload_file(&self.node, &self.volume, &upload), content)
             .await?;
         Ok(())
     }

@@ -3,7 +3,7 @@
 use anyhow::{bail, ensure};
 use client::ApiClient;
 use futures::future::join_all;
-use model::api;
+use management::api;
 use model::errdefs::Error;
 use model::{Node, NodeId, NodeState, Protocol};
 

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, bail};
 use client::{ApiClient, is_missing};
-use model::api;
+use management::api;
 use model::{NodeId, REPLICATED, ReplicatedVolume, Volume, VolumeCopyStatus, VolumeReport};
 use serde::Deserialize;
 

@@ -2,11 +2,9 @@
 
 use crate::secrets_configs::{Edit, SecretOrConfig};
 use crate::{ClusterView, Request};
+use management::{APP_LABEL, OperationSpec, RemoveApp};
 use model::errdefs::Error;
-use model::{
-    APP_LABEL, BackupPlace, Config, Labels, OperationSpec, PROJECT_LABEL, RemoveApp, STACK_LABEL, Secret,
-    Service, ServiceId,
-};
+use model::{BackupPlace, Config, Labels, PROJECT_LABEL, STACK_LABEL, Secret, Service, ServiceId};
 use state::View;
 use std::cmp::Reverse;
 

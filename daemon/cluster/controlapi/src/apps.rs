@@ -1,7 +1,8 @@
 //! An owner's wishes for an app, the warning about its failed update, and the backups that must not be pruned. `plan` does the rest.
 
+use management::{App, AppWish, OperationSpec};
 use model::errdefs::Error;
-use model::{App, AppSnapshot, AppWish, Meta, OperationSpec, ServiceId, Timestamp};
+use model::{AppSnapshot, Meta, ServiceId, Timestamp};
 use state::{Format, Transaction, View};
 
 /// Changes the spec of an app that has services. A no-op if the spec has that wish.
@@ -110,7 +111,7 @@ fn restored_by(spec: &OperationSpec) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{Operation, OperationState, Restore, RestoreApp};
+    use management::{Operation, OperationState, Restore, RestoreApp};
 
     const NOW: Timestamp = Timestamp::UNIX_EPOCH;
 

@@ -1,9 +1,9 @@
 //! The store combined with what a manager knows beside it: the nodes' reports and the state of Raft.
 
 use crate::{PublicView, conditions, nodes, volumes};
+use management::{ImageUpdateStatus, Operation, OperationSpec, OperationState, Phase, Progress, StepEvent};
 use model::{
-    Condition, ImageUpdateStatus, LocalVolume, ManagerStatus, Node, NodeId, NodeState, Operation,
-    OperationSpec, OperationState, Phase, Progress, Reachability, ReplicatedVolume, StepEvent, Task,
+    Condition, LocalVolume, ManagerStatus, Node, NodeId, NodeState, Reachability, ReplicatedVolume, Task,
     TaskState, TaskStatus, Timestamp, VolumeId, VolumeReport,
 };
 use plan::Reports;
@@ -32,7 +32,7 @@ pub struct ClusterView {
 
 impl ClusterView {
     /// The objects that a rehearsal runs.
-    pub fn rehearsal_copy(&self, operation: &model::Operation) -> Option<plan::RehearsalCopy> {
+    pub fn rehearsal_copy(&self, operation: &management::Operation) -> Option<plan::RehearsalCopy> {
         plan::rehearsal_copy(&self.view, &self.reports, operation, self.now, &mut self.rng())
     }
 
@@ -189,7 +189,7 @@ impl ClusterView {
     }
 
     /// The apps whose names are wanted, by name.
-    pub fn apps(&self, is_wanted: &dyn Fn(&str) -> bool) -> Vec<model::AppStatus> {
+    pub fn apps(&self, is_wanted: &dyn Fn(&str) -> bool) -> Vec<management::AppStatus> {
         plan::app_statuses(&self.view, &self.reports, is_wanted, self.now, &mut self.rng())
     }
 

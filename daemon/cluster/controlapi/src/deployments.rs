@@ -2,16 +2,16 @@
 
 use crate::services::{self, ServiceRequest, SpecSource};
 use crate::{networks, secrets_configs, volumes};
+use management::ServiceRevision;
 use model::errdefs::Error;
 use model::{
-    Config, ConfigSpec, NetworkId, NetworkSpec, Secret, SecretSpec, Service, ServiceRevision, ServiceSpec,
-    Timestamp,
+    Config, ConfigSpec, NetworkId, NetworkSpec, Secret, SecretSpec, Service, ServiceSpec, Timestamp,
 };
 use plan::Reports;
 use rand::Rng;
 use state::{Transaction, View};
 
-/// A [`model::Deployment`] whose new objects have IDs, and whose services the client's role may run.
+/// A [`management::Deployment`] whose new objects have IDs, and whose services the client's role may run.
 #[derive(Clone, Debug, Default)]
 pub struct Deployment {
     /// The config of the version, with its ID.
@@ -101,7 +101,7 @@ pub(crate) fn decide(
     if let Some(app) = version
         .labels
         .as_ref()
-        .and_then(|labels| labels.get(model::APP_LABEL))
+        .and_then(|labels| labels.get(management::APP_LABEL))
     {
         crate::app_removal::check_not_under_way(view, app)?;
     }
@@ -230,17 +230,17 @@ mod tests {
 
     #[test]
     fn an_app_is_not_deployed_during_its_removal() {
-        let spec = model::OperationSpec::RemoveApp(model::RemoveApp {
+        let spec = management::OperationSpec::RemoveApp(management::RemoveApp {
             app: "shop".to_owned(),
             forget: false,
         });
-        let removal = model::Operation::new("o1".into(), spec, String::new(), Timestamp::UNIX_EPOCH);
+        let removal = management::Operation::new("o1".into(), spec, String::new(), Timestamp::UNIX_EPOCH);
         let view = View::default()
             .apply(1, Transaction::new().create(removal))
             .unwrap();
         for (app, is_accepted) in [("shop", false), ("blog", true)] {
             let mut deployment = first();
-            deployment.version.1.labels = Some([(model::APP_LABEL.to_owned(), app.to_owned())].into());
+            deployment.version.1.labels = Some([(management::APP_LABEL.to_owned(), app.to_owned())].into());
             assert_eq!(deploy(&view, deployment).is_ok(), is_accepted, "{app}");
         }
     }

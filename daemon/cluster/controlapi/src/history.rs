@@ -1,9 +1,9 @@
 //! The rules of the history: which changes are worth an entry, and how the entries of several boards become one list.
 
 use crate::ClusterView;
+use management::OperationState;
 use model::{
-    EntryType, Event, HistoryEntry, HistoryPage, OperationId, OperationState, ServiceSpec, Severity, TaskId,
-    TaskState,
+    EntryType, Event, HistoryEntry, HistoryPage, OperationId, ServiceSpec, Severity, TaskId, TaskState,
 };
 use state::Key;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

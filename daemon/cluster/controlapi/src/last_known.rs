@@ -17,7 +17,7 @@ pub fn of(view: &View, voters: &[(NodeId, bool)], now: Timestamp) -> LastKnown {
     let mut apps: BTreeMap<&str, KnownApp> = BTreeMap::new();
     for service in view
         .services()
-        .filter(|service| !model::is_of_rehearsal(service.app()))
+        .filter(|service| !management::is_of_rehearsal(service.app()))
     {
         let app = apps.entry(service.app()).or_default();
         let tasks = view.tasks_of_service(&service.id).filter(|task| task.is_wanted());

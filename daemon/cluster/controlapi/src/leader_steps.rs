@@ -2,8 +2,9 @@
 
 use crate::services::ServiceRequest;
 use crate::{ClusterView, Request};
+use management::{Action, Operation, rehearsal_name};
+use model::NetworkId;
 use model::errdefs::Error;
-use model::{Action, NetworkId, Operation, rehearsal_name};
 
 /// The requests that are still to be made: an earlier leader may have made some.
 ///

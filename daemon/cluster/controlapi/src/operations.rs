@@ -1,8 +1,9 @@
 //! Operations that users start and cancel. `plan` advances them.
 
 use crate::volumes;
+use management::{Operation, OperationSpec, OperationState, Phase};
 use model::errdefs::Error;
-use model::{Operation, OperationId, OperationSpec, OperationState, Phase, Timestamp, is_id};
+use model::{OperationId, Timestamp, is_id};
 use plan::Reports;
 use rand::Rng;
 use state::{Transaction, View};

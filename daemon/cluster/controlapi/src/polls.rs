@@ -1,9 +1,9 @@
 //! When the leader asks servers outside for news: registries for the tags that services follow, and a URL for the latest release.
 
 use crate::ClusterView;
+use management::rollout::ReleasePolicy;
 use model::{Node, NodeRole, NodeState, Service, UPDATE_LABEL, tag_and_digest};
 use spec::LabelOptions;
-use spec::rollout::ReleasePolicy;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,7 +62,8 @@ pub fn release(cluster: &ClusterView) -> Option<(String, Node)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{BundleManifest, Cluster, ImageCheck, ReleaseCheck, Timestamp};
+    use management::{BundleManifest, ReleaseCheck};
+    use model::{Cluster, ImageCheck, Timestamp};
     use plan::{NodeReport, Reports};
     use serde_json::json;
     use state::{Transaction, View};

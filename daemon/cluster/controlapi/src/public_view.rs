@@ -5,11 +5,12 @@
 
 use crate::deployments::{self, Deployment, Refusal};
 use crate::{ClusterView, access, certificates, conditions, image_names, key_rotation};
+use management::{ImageUpdateStatus, Operation};
 use model::errdefs::Error;
 use model::https::HttpsStatus;
 use model::{
-    Cluster, Config, Grant, ImageNames, ImageUpdateStatus, JoinTokens, KeyStatus, Network, Node, NodeId,
-    Operation, ReplicatedVolume, Secret, Service, ServiceId, Task, TaskId,
+    Cluster, Config, Grant, ImageNames, JoinTokens, KeyStatus, Network, Node, NodeId, ReplicatedVolume,
+    Secret, Service, ServiceId, Task, TaskId,
 };
 use std::sync::Arc;
 
@@ -123,7 +124,7 @@ impl PublicView {
     }
 
     /// The apps whose names are wanted, by name.
-    pub fn apps(&self, is_wanted: &dyn Fn(&str) -> bool) -> Vec<model::AppStatus> {
+    pub fn apps(&self, is_wanted: &dyn Fn(&str) -> bool) -> Vec<management::AppStatus> {
         self.0.apps(is_wanted)
     }
 
@@ -154,7 +155,7 @@ impl PublicView {
     ///
     /// # Errors
     /// [`Error::Conflict`] if a user has changed or removed it since.
-    pub fn planned_service(&self, seen: &model::ServiceRevision) -> Result<Service, Error> {
+    pub fn planned_service(&self, seen: &management::ServiceRevision) -> Result<Service, Error> {
         deployments::unchanged(&self.0.view, seen).map(redacted)
     }
 

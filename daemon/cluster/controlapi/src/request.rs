@@ -15,11 +15,12 @@ use crate::{
     access, apps, cluster, image_names, key_rotation, local_volumes, networks, nodes, operations,
     registry_logins, releases, services, standalone, volumes,
 };
+use management::{AppWish, OperationSpec};
 use model::errdefs::Error;
 use model::{
-    AppWish, ClusterSpec, Config, ConfigSpec, NameChange, NetworkAttachmentConfig, NetworkId, NetworkSpec,
-    NodeId, NodeSpec, OperationId, OperationSpec, ReplicatedVolumeSpec, Secret, SecretSpec, ServiceId,
-    StandaloneChange, Timestamp, Version, VolumeId,
+    ClusterSpec, Config, ConfigSpec, NameChange, NetworkAttachmentConfig, NetworkId, NetworkSpec, NodeId,
+    NodeSpec, OperationId, ReplicatedVolumeSpec, Secret, SecretSpec, ServiceId, StandaloneChange, Timestamp,
+    Version, VolumeId,
 };
 use plan::Reports;
 use rand::Rng;

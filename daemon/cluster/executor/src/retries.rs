@@ -1,6 +1,7 @@
 //! Decides when an interrupted step is attempted again, and when it has failed.
 
-use model::{Backoff, Progress};
+use management::Progress;
+use model::Backoff;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -3,7 +3,8 @@
 //! No message announces a withdrawal, as its sender could die first. The board asks the leader instead. Without an answer the step goes on.
 
 use crate::{BackupSlot, Board};
-use model::{Backoff, Operation, OperationId, Protocol};
+use management::Operation;
+use model::{Backoff, OperationId, Protocol};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};

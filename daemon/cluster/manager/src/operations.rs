@@ -1,7 +1,8 @@
 //! The steps of operations that the leader has to perform, and their outcomes.
 
 use crate::Manager;
-use model::{OperationId, ServiceId, Step, StepEvent};
+use management::{Step, StepEvent};
+use model::{OperationId, ServiceId};
 use std::collections::BTreeMap;
 
 impl Manager {
@@ -33,7 +34,7 @@ impl Manager {
     }
 
     /// Takes the result of a look for a new release at a URL.
-    pub fn report_release_check(&self, url: String, found: Result<model::BundleManifest, String>) {
+    pub fn report_release_check(&self, url: String, found: Result<management::BundleManifest, String>) {
         self.inner.reported.take_release_check(url, found);
     }
 

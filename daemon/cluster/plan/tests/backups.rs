@@ -3,6 +3,7 @@
 use crate::simulated::{SimulatedCluster, node_id, spec};
 use bramble_plan::{StepReport, check_operation};
 use jiff::SignedDuration;
+use management::*;
 use model::settings::backup::{DAMAGED, FAILED, FOREIGN, ID, KEEP, SCHEDULE, UNFINISHED};
 use model::*;
 use state::Transaction;

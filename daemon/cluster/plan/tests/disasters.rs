@@ -2,6 +2,7 @@
 
 use crate::owner::home::{APP, Home, SERVICES, protection, rehearsal};
 use crate::simulated::{node_id, spec};
+use management::*;
 use model::*;
 
 fn rehearsals(home: &Home) -> Rehearsals {

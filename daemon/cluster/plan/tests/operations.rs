@@ -2,6 +2,7 @@
 
 use crate::simulated::{SECOND, SimulatedCluster, disks, node_id, spec};
 use jiff::SignedDuration;
+use management::*;
 use model::*;
 use rand::RngExt as _;
 

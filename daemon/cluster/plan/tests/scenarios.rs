@@ -3,6 +3,7 @@
 
 use crate::simulated::{self, SimulatedCluster, disks, spec, volumes};
 use bramble_plan::Reason;
+use management::*;
 use model::*;
 use state::Transaction;
 use std::fmt::Write as _;

@@ -1,7 +1,8 @@
 //! Updates of the boards' systems, with the test in the part of the firmware.
 
 use crate::simulated::{SECOND, SimulatedCluster, node_id};
-use model::OperationState::{Cancelled, Done, Failed, Running};
+use management::OperationState::{Cancelled, Done, Failed, Running};
+use management::*;
 use model::*;
 use state::Transaction;
 use std::sync::Arc;

@@ -3,6 +3,7 @@
 use crate::owner::home::{APP, Home, SERVICES, move_to, protection, removal};
 use crate::simulated::{node_id, spec};
 use jiff::SignedDuration;
+use management::*;
 use model::*;
 use state::Format;
 

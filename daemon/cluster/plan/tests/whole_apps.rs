@@ -2,6 +2,7 @@
 
 use crate::owner::home::{APP, Home, SERVICES, move_to, protection};
 use crate::simulated::{node_id, spec};
+use management::*;
 use model::*;
 use state::{Format, Transaction};
 

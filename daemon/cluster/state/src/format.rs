@@ -1,10 +1,8 @@
 //! Formats of the store. Each adds objects that earlier releases can't read, so the store takes those only once every manager reads them.
 
 use crate::{Object, View};
-use model::{
-    Action, BackupPlace, BackupStep, ClusterKeys, Node, NodeRole, Operation, OperationSpec, OperationState,
-    Protocol,
-};
+use management::{Action, BackupStep, Operation, OperationSpec, OperationState};
+use model::{BackupPlace, ClusterKeys, Node, NodeRole, Protocol};
 use std::sync::Arc;
 
 /// A format, by the version byte that its log entries and snapshots have. The byte 2 marks a record of the crate `store`.

@@ -5,13 +5,13 @@ use crate::View;
 use crate::format::Format;
 use crate::stream::TableSeed;
 use imbl::OrdMap;
+use management::{App, Operation};
 use model::alert::Alerting;
 use model::https::{Certificate, HttpsSettings};
 use model::remote::RemoteAccess;
 use model::{
-    App, Cluster, Config, ConfigId, ImageName, ImageRemoval, LocalVolume, Meta, Network, NetworkId, Node,
-    NodeId, Operation, OperationId, ReplicatedVolume, Secret, SecretId, Service, ServiceId, Task, TaskId,
-    Version, VolumeId,
+    Cluster, Config, ConfigId, ImageName, ImageRemoval, LocalVolume, Meta, Network, NetworkId, Node, NodeId,
+    OperationId, ReplicatedVolume, Secret, SecretId, Service, ServiceId, Task, TaskId, Version, VolumeId,
 };
 use serde::de::{IgnoredAny, MapAccess};
 use serde::{Deserialize, Serialize};

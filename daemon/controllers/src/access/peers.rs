@@ -39,7 +39,7 @@ impl Peers for Backend {
         };
         // Checked here because the leader, clients and relayed workers all pass this point. The runner checks the steps that carry the key.
         if let Some(node) = node
-            && request.uri().path().ends_with(model::BACKUP_WORK_ROUTE)
+            && request.uri().path().ends_with(management::BACKUP_WORK_ROUTE)
             && !node.is_trusted()
         {
             return Err(Unanswered::NoEffect(Error::Forbidden(node.backup_refusal())));

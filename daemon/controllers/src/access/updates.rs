@@ -1,6 +1,6 @@
 //! The installer's errors and manifests, in the API's form.
 
-use model::BundleManifest;
+use management::BundleManifest;
 use server::Error;
 
 /// Converts an error of the installer.

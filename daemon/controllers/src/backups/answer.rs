@@ -2,7 +2,8 @@
 
 use backup::{Checked, Forgotten, Restored, Saved};
 use futures::StreamExt as _;
-use model::{BackupStep, NodeId, Progress, SavedVolume, StepOutput, VOLUMES_PATH, size_in_words};
+use management::{BackupStep, Progress, SavedVolume, StepOutput};
+use model::{NodeId, VOLUMES_PATH, size_in_words};
 use serde::Deserialize;
 use serde_json::Value;
 use server::Error;

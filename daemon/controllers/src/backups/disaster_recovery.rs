@@ -14,12 +14,10 @@ use backup::job::Work;
 use backup::place::{Access, Location};
 use containers::Cluster as _;
 use fsutil::threads::run_blocking;
+use management::{Recovery, RestoreCluster, RestoreClusterRequest};
 use manager::RecoveryInput;
 use model::settings::backup as place;
-use model::{
-    CLUSTER_PATH, Node, NodeId, OperationId, Recovery, RestoreCluster, RestoreClusterRequest, SecretSpec,
-    Snapshot, first_names, size_in_words,
-};
+use model::{CLUSTER_PATH, Node, NodeId, OperationId, SecretSpec, Snapshot, first_names, size_in_words};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use node::statedir::{check_copied, set_aside};

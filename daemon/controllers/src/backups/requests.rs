@@ -1,11 +1,9 @@
 //! Turns a step into the request for its backup job.
 
 use controlapi::ClusterView;
+use management::{BackupStep, Operation, OperationSpec, Save, StepRepository};
 use model::settings::backup::{REPOSITORY, SCHEDULE, key_and_access};
-use model::{
-    BackupPlace, BackupStep, ClusterMark, Hidden, Operation, OperationId, OperationSpec, Save, SnapshotTag,
-    StepRepository, VOLUMES_PATH,
-};
+use model::{BackupPlace, ClusterMark, Hidden, OperationId, SnapshotTag, VOLUMES_PATH};
 use server::Error;
 use server::backend::backups::{BackupAction, BackupRequest};
 

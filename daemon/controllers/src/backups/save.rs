@@ -11,11 +11,11 @@ use backup::Saving;
 use backup::job::Work;
 use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
+use management::backup_groups::{Member, User, groups};
 use model::{OperationId, SnapshotTag, VOLUMES_PATH};
 use serde_json::json;
 use server::Error;
 use server::backend::backups::BackupRequest;
-use volumes::backup_groups::{Member, User, groups};
 
 /// Volumes that are to be saved.
 pub(super) struct SavingVolumes {
@@ -44,11 +44,11 @@ impl Backend {
             .filter_map(User::of)
             .collect();
         let volumes = self.runtime.volumes().clone();
-        let share = model::Save {
+        let share = management::Save {
             volumes: request.volumes.clone(),
             apps: request.apps.clone(),
             done: request.done.clone(),
-            ..model::Save::default()
+            ..management::Save::default()
         };
         let only_apps = !request.moment.is_empty();
         let grouped = run_blocking(move || groups(volumes.with_files(), &users, &share, only_apps));

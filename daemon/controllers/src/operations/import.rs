@@ -3,10 +3,9 @@
 use crate::Backend;
 use executor::StepContext;
 use fsutil::file_tree::FileTree;
+use management::{Import, Progress, StepOutput};
 use model::errdefs::Reason;
-use model::{
-    FileChange, FileEntry, FileKind, FileUpload, Import, Progress, StepOutput, file_path, size_in_words,
-};
+use model::{FileChange, FileEntry, FileKind, FileUpload, file_path, size_in_words};
 use server::Error;
 use std::os::unix::fs::FileExt as _;
 use volumes::VolumeFiles;

@@ -3,9 +3,10 @@
 use controlapi::app_removal::is_stopping;
 use controlapi::leader_steps::requests;
 use controlapi::{ClusterView, Request};
+use management::{Action, Operation, StepOutput};
 use manager::Manager;
+use model::ServiceId;
 use model::errdefs::Reason;
-use model::{Action, Operation, ServiceId, StepOutput};
 use server::Error;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

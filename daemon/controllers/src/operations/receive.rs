@@ -11,7 +11,7 @@ use executor::StepContext;
 use fsutil::threads::ThreadPool;
 use futures::StreamExt as _;
 use httpd::body::once;
-use model::{Progress, StepOutput, Transfer};
+use management::{Progress, StepOutput, Transfer};
 use server::Error;
 use server::backend::Stream;
 use server::peers::{Target, calls};

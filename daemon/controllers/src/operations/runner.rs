@@ -7,10 +7,9 @@ use containers::Cluster as _;
 use executor::{Leader, Reporter, Runner};
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
+use management::{Action, Operation, Step, StepEvent, StepOutput, StepRequest};
 use manager::Manager;
-use model::{
-    Action, Hidden, Node, Operation, OperationId, Protocol, Step, StepEvent, StepOutput, StepRequest,
-};
+use model::{Hidden, Node, OperationId, Protocol};
 use node::loop_inputs::Inputs;
 use server::Error;
 use server::peers::{Target, calls};

@@ -4,7 +4,7 @@ use crate::Backend;
 use backup::copy::{Known, send};
 use bytes::Bytes;
 use httpd::body::whole;
-use model::StepOutput;
+use management::StepOutput;
 use server::Error;
 use server::backend::Stream;
 use std::io::{BufWriter, Error as IoError, Write};

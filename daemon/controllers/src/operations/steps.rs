@@ -7,12 +7,13 @@ use containers::Cluster as _;
 use executor::{Board, StepContext};
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
-use model::{Action, BackupStep, Operation, OperationId, Protocol, StepEvent, StepOutput, StepRequest};
+use management::{Action, BackupStep, Operation, StepEvent, StepOutput, StepRequest};
+use model::{OperationId, Protocol};
 use runtime::Held;
 use server::Error;
 use server::peers::{Target, calls};
 use std::collections::BTreeSet;
-use volumes::move_decisions::commits_alone;
+use volumes::move_decisions::commits_orphan;
 
 /// What the steps of one operation keep in memory.
 #[derive(Default)]
@@ -119,8 +120,11 @@ impl Backend {
         };
         let me = self.node.identity.borrow().node_id().to_owned();
         for id in open {
-            let status = known.iter().find(|one| one.id == id).map(|one| &one.status);
-            let Some(committed) = commits_alone(status, journals.get(&id), &me) else {
+            let decision = match known.iter().find(|one| one.id == id) {
+                Some(operation) => operation.status.commits_alone(&me),
+                None => Some(journals.get(&id).is_some_and(commits_orphan)),
+            };
+            let Some(committed) = decision else {
                 continue;
             };
             tracing::info!(operation = %id, committed, "settling a volume transfer that the leader no longer tracks");

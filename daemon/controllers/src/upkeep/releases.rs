@@ -5,8 +5,9 @@
 use crate::Backend;
 use crate::access::updates::{manifest, refused};
 use containers::Cluster as _;
+use management::BundleManifest;
 use manager::Manager;
-use model::{BundleManifest, Node};
+use model::Node;
 use node::loop_inputs::Inputs;
 use server::peers::{Target, calls};
 use std::sync::Arc;

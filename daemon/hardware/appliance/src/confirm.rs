@@ -8,7 +8,7 @@ use crate::slots::{Paths, Slot, State, restart, states};
 use anyhow::Context as _;
 use clap::Args;
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::{BoardReport, BoardState, LastMessage};
 use std::path::PathBuf;
 use std::time::Duration;

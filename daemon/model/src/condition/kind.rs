@@ -8,7 +8,7 @@ macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident = $name:literal, $severity:ident;)*) => {
         /// The kind of a condition. Of one subject's conditions of equal severity, the earlier kind is listed first.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        #[cfg_attr(test, derive(schemars::JsonSchema))]
+        #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
         pub enum ConditionKind {
             $($(#[$doc])* #[serde(rename = $name)] $kind,)*
             /// A kind that only newer releases know, or a problem that an earlier release reports as a sentence.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// The action that mends a condition. It applies to the condition's subject.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Remedy {
     /// What to do.
@@ -17,7 +17,7 @@ pub struct Remedy {
 
 /// The actions of remedies. Their names are sent: never change one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum RemedyAction {
     /// Makes the standby the manager.

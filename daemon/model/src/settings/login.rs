@@ -19,7 +19,7 @@ pub fn secret_name(registry: &str) -> String {
 
 /// A user and password for a registry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase")]
 pub struct RegistryLogin {
     /// The user's name.

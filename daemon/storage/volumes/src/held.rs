@@ -5,9 +5,6 @@ use model::{ContainerSpec, OperationId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// Digits of the name of a volume that was made without one.
-const ANONYMOUS_LENGTH: usize = 64;
-
 /// Names that are held.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct HeldNames {
@@ -35,7 +32,7 @@ impl HeldNames {
     fn undecided_reason(&self, name: &str) -> Option<String> {
         // Folders of the board are mounted by their paths.
         let may_be_replicated = |local: &BTreeSet<String>| {
-            !local.contains(name) && !is_anonymous(name) && model::check_volume_name(name).is_ok()
+            !local.contains(name) && !model::is_anonymous_name(name) && model::check_volume_name(name).is_ok()
         };
         if self.local.as_ref().is_some_and(may_be_replicated) {
             return Some(format!(
@@ -113,11 +110,6 @@ impl Volumes {
 pub(crate) fn surely_local(volumes: &Path) -> BTreeSet<String> {
     let is_local = |name: &String| device::is_mounted(&volumes.join(name)).is_ok_and(|mounted| !mounted);
     folder_names(volumes).filter(is_local).collect()
-}
-
-/// True for the generated name of an anonymous volume.
-pub(crate) fn is_anonymous(name: &str) -> bool {
-    name.len() == ANONYMOUS_LENGTH && name.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 #[cfg(test)]

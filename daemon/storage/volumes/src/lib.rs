@@ -28,7 +28,6 @@
 //!          └─ mount (for a container: device, fill)
 //! ```
 
-pub mod backup_groups;
 mod create;
 mod device;
 mod files;

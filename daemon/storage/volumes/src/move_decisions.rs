@@ -5,7 +5,7 @@
 
 use super::{Journal, Side, VolumeError};
 use fsutil::space::Space;
-use model::{OperationState, OperationStatus, Volume};
+use model::Volume;
 
 /// The maximum number of copy passes while programs are writing.
 const COPIES_IN_USE: usize = 4;
@@ -68,66 +68,30 @@ pub fn check_name(volumes: &[Volume], name: &str, board: &str) -> Result<(), Vol
     }
 }
 
-/// Whether a board commits a transfer by itself, or undoes it; none while the leader still settles it. `status` is that of the transfer's
-/// operation, if the leader knows it.
-pub fn commits_alone(
-    status: Option<&OperationStatus>,
-    journal: Option<&Journal>,
-    own_node: &str,
-) -> Option<bool> {
-    let Some(status) = status else {
-        // Both sides keep their files, and the store says which ones count.
-        return Some(journal.is_some_and(|journal| journal.side == Side::Arriving { is_complete: true }));
-    };
-    let mut nodes = status.remaining.iter().filter_map(|step| step.node.as_ref());
-    let is_tracked = !status.state.has_ended() || nodes.any(|node| node.as_str() == own_node);
-    (!is_tracked).then_some(status.state.is_committed())
+/// Whether a board commits a transfer whose operation the leader does not know. Both sides keep their files, and the store says which count.
+pub fn commits_orphan(journal: &Journal) -> bool {
+    journal.side == Side::Arriving { is_complete: true }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{Action, Step, VolumeStatus};
-
-    #[test]
-    fn a_board_settles_a_transfer_only_once_the_leader_has_no_step_for_it() {
-        let decide = |state, waiting: &str| {
-            let remaining = vec![Step::on(&waiting.into(), Action::Settle { committed: true })];
-            let status = OperationStatus {
-                state,
-                remaining,
-                ..OperationStatus::default()
-            };
-            commits_alone(Some(&status), None, "own")
-        };
-        assert_eq!(decide(OperationState::Running, "other"), None);
-        assert_eq!(decide(OperationState::Done, "own"), None);
-        assert_eq!(decide(OperationState::Done, "other"), Some(true));
-        assert_eq!(decide(OperationState::Failed, "other"), Some(false));
-    }
+    use model::VolumeStatus;
 
     #[test]
     fn without_its_operation_only_a_complete_arrival_is_committed() {
         let decide = |side| {
-            commits_alone(
-                None,
-                Some(&Journal {
-                    volumes: Vec::new(),
-                    side,
-                }),
-                "own",
-            )
+            commits_orphan(&Journal {
+                volumes: Vec::new(),
+                side,
+            })
         };
-        assert_eq!(decide(Side::Arriving { is_complete: true }), Some(true));
-        assert_eq!(decide(Side::Arriving { is_complete: false }), Some(false));
-        assert_eq!(
-            decide(Side::Leaving {
-                is_replicated: false,
-                stopped: Vec::new()
-            }),
-            Some(false)
-        );
-        assert_eq!(commits_alone(None, None, "own"), Some(false));
+        assert!(decide(Side::Arriving { is_complete: true }));
+        assert!(!decide(Side::Arriving { is_complete: false }));
+        assert!(!decide(Side::Leaving {
+            is_replicated: false,
+            stopped: Vec::new()
+        }));
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! Saving volumes to a backup, and restoring them. A restore writes into a temporary folder that is discarded after a power cut, and
 //! then replaces the volume atomically.
 
-use super::held::is_anonymous;
 use super::metadata::{self, Metadata};
 use super::remove::{UNFINISHED, discard, failed};
 use super::{VolumeError, Volumes, anonymous_id, sync};
@@ -55,7 +54,7 @@ impl Volumes {
         self.begin_in(&home, name, replace)
     }
 
-    /// The same for a volume that is moved here. `disk`: as in [`model::Move::disk`].
+    /// The same for a volume that is moved here. `disk`: a data disk or [`model::CARD`]; none for the place of new volumes.
     ///
     /// # Errors
     /// [`VolumeError`], also if the board has no such disk.
@@ -140,7 +139,7 @@ impl Volumes {
         remove_foreign_entries(folder).map_err(|error| broken(name, &error))?;
         let saved: Option<Metadata> = atomicfile::read_json(&folder.join(metadata::FILE)).ok().flatten();
         let mut labels = saved.and_then(|saved| saved.labels).unwrap_or_default();
-        if !is_anonymous(name) {
+        if !model::is_anonymous_name(name) {
             // A user has named the volume since: with this label, docker volume prune would remove it, and managers would not track it.
             labels.remove(ANONYMOUS);
         }

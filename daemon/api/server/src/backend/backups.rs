@@ -4,7 +4,8 @@ use super::Stream;
 use crate::Error;
 use async_trait::async_trait;
 use bytes::Bytes;
-use model::{ClusterMark, Hidden, NodeId, OperationId, RestoreClusterRequest, SavedApp};
+use management::{RestoreClusterRequest, SavedApp};
+use model::{ClusterMark, Hidden, NodeId, OperationId};
 use serde::{Deserialize, Serialize};
 
 /// Work on a backup repository that a board is asked for.

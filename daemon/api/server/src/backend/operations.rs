@@ -4,7 +4,7 @@ use super::Stream;
 use crate::Error;
 use async_trait::async_trait;
 use bytes::Bytes;
-use model::{StepEvent, StepRequest};
+use management::{StepEvent, StepRequest};
 
 /// This board's part in operations.
 #[async_trait]

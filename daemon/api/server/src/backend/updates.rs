@@ -4,7 +4,7 @@ use super::Stream;
 use crate::Error;
 use async_trait::async_trait;
 use bytes::Bytes;
-use model::BundleManifest;
+use management::BundleManifest;
 
 /// Progress of an installation.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -116,9 +116,9 @@ impl Call<()> {
         self.reply(limit, |body, limit| Box::pin(read_list(body, limit)))
     }
 
-    /// A `GET` of the table in [`model::api`] whose reply is such a list.
+    /// A `GET` of the table in [`management::api`] whose reply is such a list.
     pub(super) fn list_of<T: DeserializeOwned + Send + 'static>(
-        call: model::api::Call<Vec<T>>,
+        call: management::api::Call<Vec<T>>,
         limit: usize,
     ) -> Call<Vec<T>> {
         Self::new(Method::GET, &call.uri).list(limit)

@@ -14,10 +14,11 @@ use axum::http::Method;
 use bytes::Bytes;
 use containers::volumes::{NewVolume, ReplicatedVolumeState};
 use containers::{BoardContainer, BoardImage, ClusterContainer, ContainerCreateConfig, CreatedContainer};
-use model::api;
+use management::api;
+use management::{BACKUP_WORK_ROUTE, Operation, StepRequest};
 use model::{
-    BACKUP_WORK_ROUTE, BoardReport, Cluster, Condition, HistoryFilter, HistoryPage, ImageNames, LocalVolume,
-    NameChange, Node, Operation, ServiceId, StepRequest, Timestamp, Volume,
+    BoardReport, Cluster, Condition, HistoryFilter, HistoryPage, ImageNames, LocalVolume, NameChange, Node,
+    ServiceId, Timestamp, Volume,
 };
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -341,7 +342,7 @@ pub fn kept_bundle() -> Call<Stream<Bytes>> {
 }
 
 /// The manifest of the bundle at a URL, whose signature the node verifies.
-pub fn bundle_manifest(url: &str) -> Call<model::BundleManifest> {
+pub fn bundle_manifest(url: &str) -> Call<management::BundleManifest> {
     Call::new(Method::GET, "/bramble/board/update")
         .query("remote", url)
         .json()
@@ -359,7 +360,7 @@ pub fn history(filter: &HistoryFilter) -> Call<HistoryPage> {
         .json()
 }
 
-/// Has a node perform a step of an operation. Each line is a [`model::StepEvent`].
+/// Has a node perform a step of an operation. Each line is a [`management::StepEvent`].
 pub fn perform_step(step: &StepRequest) -> Call<Stream<String>> {
     Call::new(Method::POST, STEPS).body(step).lines(MAX_LINE)
 }

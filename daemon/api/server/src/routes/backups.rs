@@ -11,9 +11,8 @@ use axum::routing::{any, get, post};
 use httpd::HttpError;
 use httpd::body::{JsonBody, incoming, stream};
 use httpd::json_lines::lines;
-use model::{
-    BACKUP_WORK_ROUTE, BackupPlace, NodeId, OperationId, RestoreClusterRequest, Secret, SecretId, SecretSpec,
-};
+use management::{BACKUP_WORK_ROUTE, RestoreClusterRequest};
+use model::{BackupPlace, NodeId, OperationId, Secret, SecretId, SecretSpec};
 use serde::Deserialize;
 
 /// The route that only the leader answers.

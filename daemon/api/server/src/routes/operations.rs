@@ -15,7 +15,8 @@ use futures::StreamExt as _;
 use httpd::body::{self, ExactJson, incoming};
 use httpd::json_lines::lines;
 use httpd::{HttpError, JsonList, Query};
-use model::{LocalVolume, Operation, OperationId, OperationSpec, StepRequest};
+use management::{Operation, OperationSpec, StepRequest};
+use model::{LocalVolume, OperationId};
 
 /// The path at which a board performs steps.
 pub const STEPS: &str = "/bramble/board/steps";

@@ -15,7 +15,7 @@ use futures::StreamExt as _;
 use httpd::body::{self, incoming};
 use httpd::json_lines::{error_line, line, lines};
 use httpd::{HttpError, Query};
-use model::BundleManifest;
+use management::BundleManifest;
 use serde_json::{Value, json};
 
 /// The routes, which every board answers for itself.

@@ -10,7 +10,7 @@ use apps::ready::{self, Filled, Ready};
 use apps::{Check, Source};
 use clap::Args;
 use client::ApiClient;
-use model::{Backup, OperationSpec};
+use management::{Backup, OperationSpec};
 use std::collections::BTreeMap;
 
 /// The arguments.

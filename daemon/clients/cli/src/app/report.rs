@@ -6,7 +6,8 @@ use apps::{
     Action, App, AppKind, Change, Check, Content, Field, Kind, Problem, Severity, Source, Value, Version,
     Waiting,
 };
-use model::{AppStatus, AppVolume, Timestamp, first_names};
+use management::{AppStatus, AppVolume};
+use model::{Timestamp, first_names};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The longest value in a plan, in characters.
@@ -174,7 +175,7 @@ fn data(status: &AppStatus) -> Vec<String> {
         lines.push(String::new());
     }
     if status.volumes.iter().any(|volume| volume.last_backup.is_some()) {
-        lines.push(model::Rehearsals::summary(
+        lines.push(management::Rehearsals::summary(
             status.app.rehearsals.as_ref(),
             &|time| ago(time, Timestamp::now()),
         ));

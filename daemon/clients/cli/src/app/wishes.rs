@@ -8,7 +8,8 @@ use crate::terminal::show_progress;
 use anyhow::Context as _;
 use clap::Subcommand;
 use client::ApiClient;
-use model::{AppStatus, MoveApp, Node, NodeId, OperationSpec, ProtectApp, RecoverApp};
+use management::{AppStatus, MoveApp, OperationSpec, ProtectApp, RecoverApp};
+use model::{Node, NodeId};
 
 /// The subcommands.
 #[derive(Subcommand)]
@@ -84,7 +85,7 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
         Command::Stop { app } => stop(api, &app).await,
         Command::Start { app, mixed } => {
             if mixed && status(api, &app).await?.app.unfinished_restore.is_some() {
-                api.call(model::api::start_mixed_app(&app)).await?;
+                api.call(management::api::start_mixed_app(&app)).await?;
             }
             apps::set_running(api, &status(api, &app).await?, true).await?;
             Box::pin(wait_until_running(api, &app)).await
@@ -111,7 +112,7 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
         }
         Command::Protect { app, off: true, .. } => {
             status(api, &app).await?;
-            api.call(model::api::unprotect_app(&app)).await?;
+            api.call(management::api::unprotect_app(&app)).await?;
             println!(
                 "There are no more warnings about the protection of {app}. Its volumes stay as they are."
             );
@@ -132,7 +133,7 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
 }
 
 async fn status(api: &ApiClient, app: &str) -> anyhow::Result<AppStatus> {
-    let mut found = api.call(model::api::apps(Some(app))).await?;
+    let mut found = api.call(management::api::apps(Some(app))).await?;
     found
         .pop()
         .with_context(|| format!("app {app} not found: see bramble app ls"))

@@ -3,7 +3,8 @@
 use crate::operation::carry_out;
 use crate::question::confirm;
 use client::ApiClient;
-use model::{BackupPlace, OperationSpec, SnapshotTag};
+use management::OperationSpec;
+use model::{BackupPlace, SnapshotTag};
 use workflows::backup::restore::plan_app;
 
 pub(super) async fn run(

@@ -8,7 +8,7 @@ use crate::question::confirm;
 use crate::terminal::show_progress;
 use anyhow::Context as _;
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::{OperationId, Snapshot};
 use std::io::IsTerminal as _;
 use std::time::Duration;

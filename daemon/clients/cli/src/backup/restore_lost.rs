@@ -6,9 +6,8 @@ use crate::operation::{carry_out, ending};
 use crate::question::confirm;
 use anyhow::{bail, ensure};
 use client::ApiClient;
-use model::{
-    BackupPlace, Node, OperationSpec, OperationState, ReplicatedVolume, RestoreLost, is_being_filled,
-};
+use management::{OperationSpec, OperationState, RestoreLost};
+use model::{BackupPlace, Node, ReplicatedVolume, is_being_filled};
 use workflows::backup::{Settings, Snapshot, choice};
 use workflows::volume::replicated;
 

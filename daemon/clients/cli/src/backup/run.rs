@@ -3,7 +3,7 @@
 use super::{Backup, snapshots};
 use crate::operation::{carry_out, ending};
 use client::ApiClient;
-use model::{OperationSpec, OperationState};
+use management::{OperationSpec, OperationState};
 use workflows::backup::Settings;
 
 /// Saves the volumes that were asked for, at each place.
@@ -27,7 +27,7 @@ pub(super) async fn run(api_client: &ApiClient, backup: &Backup) -> anyhow::Resu
 async fn save_to(api_client: &ApiClient, settings: &Settings, backup: &Backup) -> anyhow::Result<()> {
     // Said once, and not of each volume of each board: the disk is not there, or the key is another one.
     snapshots(api_client, settings).await?;
-    let spec = model::Backup {
+    let spec = management::Backup {
         volumes: backup.volumes.clone(),
         live: backup.live,
         nightly: backup.scheduled,

@@ -2,7 +2,7 @@
 
 use super::page::PagePassword;
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::{BoardReport, Condition};
 use nix::ifaddrs::getifaddrs;
 use std::path::Path;

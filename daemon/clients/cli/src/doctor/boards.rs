@@ -5,7 +5,7 @@ use super::verdicts;
 use anyhow::Context as _;
 use client::ApiClient;
 use futures::future::join_all;
-use model::api;
+use management::api;
 use model::{
     BoardReport, ClockCheckup, Condition, ConditionKind, HardwareCheckup, Node, NodeState, PathTrial,
     Timestamp,

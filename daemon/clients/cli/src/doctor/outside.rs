@@ -2,8 +2,9 @@
 
 use super::findings::Finding;
 use client::ApiClient;
+use management::api;
+use model::LineCheckup;
 use model::remote::{RemoteStatus, is_public};
-use model::{LineCheckup, api};
 
 const TOPIC: &str = "outside";
 const NO_FORWARDING: &str = "ask your provider for a public IPv4 address, or install the app tailscale or cloudflare-tunnel; \

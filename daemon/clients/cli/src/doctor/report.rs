@@ -6,8 +6,8 @@
 use super::boards::Board;
 use super::findings::Findings;
 use client::ApiClient;
+use management::api;
 use model::Timestamp;
-use model::api;
 
 const HEAD: &str = "\
 Report of bramble doctor

@@ -10,7 +10,7 @@ use anyhow::Context as _;
 use client::{ApiClient, Upload};
 use futures::future::join_all;
 use http::Method;
-use model::api;
+use management::api;
 use model::{Availability, Node, Task};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

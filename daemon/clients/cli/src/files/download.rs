@@ -3,7 +3,8 @@
 use super::Remote;
 use crate::terminal::{show_progress, size};
 use anyhow::{Context as _, ensure};
-use model::{FileEntry, FileKind, api, file_name_bytes, file_path};
+use management::api;
+use model::{FileEntry, FileKind, file_name_bytes, file_path};
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::os::unix::ffi::OsStringExt as _;

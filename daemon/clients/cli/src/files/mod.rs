@@ -8,9 +8,8 @@ use crate::terminal::{size, table};
 use anyhow::{Context as _, bail, ensure};
 use clap::Subcommand;
 use client::ApiClient;
-use model::{
-    DiskState, FileChange, FileEntry, FileKind, Import, OperationSpec, ReadablePartition, Replace, api,
-};
+use management::{Import, OperationSpec, api};
+use model::{DiskState, FileChange, FileEntry, FileKind, ReadablePartition, Replace};
 use std::path::PathBuf;
 use workflows::backup::{Settings, choice, snapshots};
 use workflows::files::Place;

@@ -73,7 +73,8 @@ async fn send(remote: &Remote<'_>, source: &Path, path: String, replace: Replace
         offset: None,
         replace,
     };
-    let call = |upload: &FileUpload| upload.call(&remote.place.node, &remote.place.volume);
+    let call =
+        |upload: &FileUpload| management::api::upload_file(&remote.place.node, &remote.place.volume, upload);
     let status = match whole > SMALL {
         true => remote.api_client.call(call(&upload)).await?,
         false => model::UploadStatus::default(),

@@ -8,7 +8,7 @@ use crate::terminal::show_progress;
 use anyhow::{Context as _, bail, ensure};
 use clap::Subcommand;
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::first_names;
 use model::https::{CertificateStatus, HttpsStatus, Source};
 use model::route::covers;

@@ -7,7 +7,7 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use client::ApiClient;
 use http::Method;
-use model::api;
+use management::api;
 use model::{KeyStatus, NodeKeyStatus, NodeRole, NodeSpec};
 use serde_json::Value;
 use std::time::Duration;

@@ -71,7 +71,7 @@ pub struct Update {
     #[arg(long, value_name = "HOST")]
     host: Option<String>,
     /// Timeout for each step on one board, in minutes.
-    #[arg(long, value_name = "MINUTES", default_value_t = model::UPDATE_STEP_MINUTES, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "MINUTES", default_value_t = management::UPDATE_STEP_MINUTES, value_parser = clap::value_parser!(u64).range(1..))]
     timeout: u64,
     /// Show what would be done, without changing anything.
     #[arg(long, conflicts_with = "settings")]

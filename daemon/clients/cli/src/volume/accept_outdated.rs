@@ -3,7 +3,7 @@
 use crate::question::confirm;
 use clap::Args;
 use client::ApiClient;
-use model::api;
+use management::api;
 use workflows::volume::outdated_consequence;
 
 pub(super) const EXAMPLES: &str = "\

@@ -3,8 +3,8 @@
 use super::board;
 use clap::Args;
 use client::ApiClient;
+use management::api;
 use model::Node;
-use model::api;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:

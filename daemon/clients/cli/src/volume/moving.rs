@@ -5,7 +5,8 @@ use crate::operation::carry_out;
 use crate::terminal::size;
 use anyhow::bail;
 use client::ApiClient;
-use model::{MoveReplicated, Node, OperationSpec, REPLICATED};
+use management::{MoveReplicated, OperationSpec};
+use model::{Node, REPLICATED};
 
 pub(super) async fn run(api_client: &ApiClient, asked: &Move) -> anyhow::Result<()> {
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
@@ -28,7 +29,7 @@ pub(super) async fn run(api_client: &ApiClient, asked: &Move) -> anyhow::Result<
         println!("{all}: on {new} already");
         return Ok(());
     }
-    let spec = OperationSpec::Move(model::Move {
+    let spec = OperationSpec::Move(management::Move {
         volumes,
         from: from.id.clone(),
         to: to.id.clone(),
@@ -105,7 +106,7 @@ pub(super) async fn replicate(api_client: &ApiClient, asked: &Replicate) -> anyh
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let (mut volumes, hostname) = find(api_client, std::slice::from_ref(&asked.volume), None).await?;
     let name = volumes.pop().unwrap_or_default();
-    let spec = OperationSpec::Replicate(model::Replicate {
+    let spec = OperationSpec::Replicate(management::Replicate {
         volume: name.clone(),
         node: board(&nodes, &hostname)?.id.clone(),
         size: asked.size.clone(),

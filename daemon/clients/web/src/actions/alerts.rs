@@ -4,11 +4,11 @@ use super::Context;
 use crate::form::{Fields, Reply};
 use crate::refusal::{Refusal, at, mistake};
 use client::ApiClient;
+use management::api;
 use model::AccessRole;
 use model::Hidden;
 use model::alert::AlertPing;
 use model::alert::{ChatService, PING, check_name};
-use model::api;
 use model::errdefs::Error;
 use serde_json::json;
 

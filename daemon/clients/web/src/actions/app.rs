@@ -3,8 +3,9 @@
 use super::{Context, operation, storage};
 use crate::form::{Fields, Reply};
 use crate::refusal::{Refusal, mistake};
+use management::{MoveApp, OperationSpec, ProtectApp, RecoverApp, api};
 use model::errdefs::Error;
-use model::{AccessRole, MoveApp, OperationSpec, ProtectApp, RecoverApp, Service, api};
+use model::{AccessRole, Service};
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;
@@ -13,7 +14,7 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         "start" => true,
         "stop" => false,
         "start-mixed" => {
-            api.call(model::api::start_mixed_app(name)).await?;
+            api.call(management::api::start_mixed_app(name)).await?;
             true
         }
         "check-updates" => return Ok(Box::pin(check_updates(context, name)).await?),

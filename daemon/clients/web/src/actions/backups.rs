@@ -6,9 +6,10 @@ use crate::html;
 use crate::place::link;
 use crate::refusal::{Refusal, at, mistake, of_workflow};
 use client::ApiClient;
-use model::api;
+use management::api;
+use management::{Backup, OperationSpec, Rehearse};
+use model::BackupPlace;
 use model::errdefs::Error;
-use model::{Backup, BackupPlace, OperationSpec, Rehearse};
 use serde_json::{Value, json};
 use workflows::backup::disaster_recovery::{self, Choice};
 use workflows::backup::restore::{self, Wanted};
@@ -143,8 +144,8 @@ fn with_login(url: &str, user: &str, password: &str) -> String {
     match url.split_once("://").filter(|_| !user.is_empty()) {
         Some((scheme, rest)) => format!(
             "{scheme}://{}:{}@{rest}",
-            api::percent_encoded(user),
-            api::percent_encoded(password)
+            model::percent_encoded(user),
+            model::percent_encoded(password)
         ),
         None => url.to_owned(),
     }

@@ -6,7 +6,7 @@ use crate::place::link;
 use crate::refusal::{Refusal, at, mistake, of_workflow};
 use crate::removal;
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::errdefs::Error;
 use model::settings::{TIME_ZONE, TimeZoneName, Value as _};
 use model::{AccessRole, Availability, ClusterSpec, Hidden, NodeSpec, WifiSettings};

@@ -7,9 +7,10 @@ use crate::place::link;
 use crate::refusal::Refusal;
 use apps::{Action, Check, Choices, Content, File, Kind, Source, Value, ready};
 use client::ApiClient;
+use management::{Backup, OperationSpec};
+use model::Timestamp;
 use model::errdefs::Error;
 use model::{AccessRole, Hidden};
-use model::{Backup, OperationSpec, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

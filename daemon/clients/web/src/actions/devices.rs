@@ -4,9 +4,10 @@ use super::Context;
 use crate::form::{Fields, Reply};
 use crate::html;
 use crate::refusal::{Refusal, at};
+use management::api;
 use model::errdefs::Error;
 use model::settings::{HostName, ROUTES_PASSWORD, Value as _};
-use model::{AccessRole, ClusterSpec, Hidden, api, password};
+use model::{AccessRole, ClusterSpec, Hidden, password};
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Admin)?;

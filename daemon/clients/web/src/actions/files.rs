@@ -6,8 +6,9 @@ use crate::html;
 use crate::place::file_link;
 use crate::refusal::{Refusal, at, of_workflow};
 use client::Upload;
+use management::{Import, OperationSpec, api};
 use model::errdefs::{Error, Reason};
-use model::{AccessRole, FileChange, FileUpload, Import, OperationSpec, Replace, Timestamp, api, file_path};
+use model::{AccessRole, FileChange, FileUpload, Replace, Timestamp, file_path};
 use workflows::files::Place;
 
 pub(crate) fn parent(path: &str) -> &str {
@@ -91,7 +92,7 @@ async fn save(context: &Context, place: &Place, form: &Fields) -> Result<(), Err
     let saved = context
         .engine
         .put(
-            upload.call(&place.node, &place.volume),
+            management::api::upload_file(&place.node, &place.volume, &upload),
             Upload::bytes(text.into_bytes()),
         )
         .await;

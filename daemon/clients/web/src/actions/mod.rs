@@ -37,7 +37,7 @@ impl Context {
     }
 
     /// Has the browser save the reply to a call under the last name of a path.
-    fn download(&self, path: &str, call: model::api::Call<serde_json::Value>) -> Reply {
+    fn download(&self, path: &str, call: management::api::Call<serde_json::Value>) -> Reply {
         let (name, engine) = (
             path.rsplit('/').next().unwrap_or(path).to_owned(),
             self.engine.clone(),

@@ -4,7 +4,7 @@ use super::Context;
 use crate::form::{Fields, Reply};
 use crate::refusal::{Refusal, at};
 use card::{Card, Wifi};
-use model::api;
+use management::api;
 use model::errdefs::Error;
 use model::{Hidden, KeyStatus, Node};
 

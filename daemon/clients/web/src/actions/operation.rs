@@ -4,9 +4,10 @@ use super::{Context, path};
 use crate::form::{Fields, Reply};
 use crate::place::link;
 use crate::refusal::Refusal;
-use model::api;
+use management::api;
+use management::{ImageUpdateStatus, OperationSpec, RestoreApp, UpdateApp};
 use model::errdefs::Error;
-use model::{AccessRole, ImageUpdateStatus, OperationId, OperationSpec, RestoreApp, UpdateApp};
+use model::{AccessRole, OperationId};
 
 /// Starts an operation, and leads to its progress.
 pub(super) async fn start(context: &Context, spec: OperationSpec) -> Result<Reply, Error> {

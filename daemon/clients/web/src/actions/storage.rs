@@ -6,9 +6,10 @@ use crate::form::{Fields, Reply};
 use crate::place::{escape, link};
 use crate::refusal::{Refusal, mistake};
 use axum::http::Method;
-use model::api;
+use management::api;
+use management::{Move, MoveReplicated, OperationSpec, Replicate};
 use model::errdefs::{Error, Reason};
-use model::{AccessRole, DiskAction, Move, MoveReplicated, NodeId, OperationSpec, Replicate};
+use model::{AccessRole, DiskAction, NodeId};
 use serde_json::Value;
 
 pub(super) async fn on_storage(context: &Context, form: &Fields) -> Result<Reply, Refusal> {

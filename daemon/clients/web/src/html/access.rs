@@ -3,9 +3,9 @@
 use super::forms::{Target, input, select};
 use super::parts::{fold, section};
 use crate::view::View;
+use management::api;
 use maud::{Markup, html};
 use model::Grant;
-use model::api;
 use model::password::MIN_LENGTH;
 
 const ROLES: [(&str, &str); 3] = [

@@ -9,9 +9,10 @@ use crate::operations::{can_be_cancelled, sorted, state};
 use crate::place::link;
 use crate::rows::{ago, lasting};
 use crate::view::View;
+use management::api;
+use management::{Operation, OperationSpec};
 use maud::{Markup, html};
-use model::api;
-use model::{EntryType, HistoryEntry, HistoryPage, Operation, OperationSpec, Severity};
+use model::{EntryType, HistoryEntry, HistoryPage, Severity};
 
 /// The periods of the history: the segment of the address, the name, and its length.
 const PERIODS: [(&str, &str, Option<&str>); 3] = [

@@ -3,9 +3,9 @@
 use super::forms::{Target, input};
 use super::parts::{fold, joined, section};
 use crate::view::View;
+use management::api;
 use maud::{Markup, html};
 use model::alert::{AlertStatus, DeliveryFailure, PING};
-use model::api;
 
 const TO: &str = "/act/alerts";
 

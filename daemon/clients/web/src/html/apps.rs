@@ -10,9 +10,10 @@ use crate::rows::ago;
 use crate::usage::Usages;
 use crate::view::View;
 use apps::ready::{self, title};
+use management::AppStatus;
+use management::api;
 use maud::{Markup, html};
-use model::api;
-use model::{AppStatus, Condition, ConditionKind};
+use model::{Condition, ConditionKind};
 
 /// The ready apps that an empty cluster offers.
 const SUGGESTED: [&str; 6] = [

@@ -11,8 +11,8 @@ use crate::lookups::Query;
 use crate::order;
 use crate::place::link;
 use crate::view::View;
+use management::api;
 use maud::{Markup, html};
-use model::api;
 use model::settings::TIME_ZONE;
 use model::{Availability, Node, NodeState, SubjectKind, TakeoverStatus};
 

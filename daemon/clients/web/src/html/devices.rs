@@ -3,8 +3,8 @@
 use super::forms::{Target, check_box, input};
 use super::parts::section;
 use crate::view::View;
+use management::api;
 use maud::{Markup, html};
-use model::api;
 use model::password::MIN_LENGTH;
 use model::remote::{RemoteStatus, VpnDevice};
 use workflows::device::{Added, notes};
@@ -87,7 +87,7 @@ pub(crate) fn added(name: &str, added: &Added) -> Markup {
     let path: Vec<String> = dark.map(|(x, y)| format!("M{x} {y}h1v1h-1z")).collect();
     let file = format!(
         "data:application/octet-stream,{}",
-        api::percent_encoded(added.file.reveal())
+        model::percent_encoded(added.file.reveal())
     );
     html! {
         div data-done {

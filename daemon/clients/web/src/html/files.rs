@@ -7,8 +7,9 @@ use crate::boards::size;
 use crate::lookups::{MAX_TEXT, Query};
 use crate::place::{escape, file_link, link};
 use crate::view::View;
+use management::api;
 use maud::{Markup, html};
-use model::{FileEntry, FileKind, FileListing, api, file_path};
+use model::{FileEntry, FileKind, FileListing, file_path};
 use workflows::files::Place;
 
 pub(super) const TO: &str = "/act/files";

@@ -8,8 +8,9 @@ use crate::boards::size;
 use crate::lookups::Query;
 use crate::place::{file_link, link};
 use crate::view::View;
+use management::api;
 use maud::{Markup, html};
-use model::{DiskState, FileKind, FileListing, ReadablePartition, api, file_path};
+use model::{DiskState, FileKind, FileListing, ReadablePartition, file_path};
 
 /// `rest`: the folder in the volume, then the partition's ID and the folder on it.
 pub(super) fn place(view: &View<'_>, volume: &str, rest: &[&str]) -> Option<Markup> {

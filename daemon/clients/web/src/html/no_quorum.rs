@@ -5,8 +5,9 @@ use crate::addresses;
 use crate::rows::Port;
 use crate::view::{View, unavailable};
 use apps::ready::title;
+use management::api;
 use maud::{Markup, html};
-use model::{KnownApp, LastKnown, api};
+use model::{KnownApp, LastKnown};
 
 /// The one sentence on why nothing can be shown or changed.
 pub(super) fn note(view: &View<'_>) -> Markup {

@@ -14,7 +14,7 @@ fn service(replicas: u64) -> Value {
 }
 
 fn state() -> ClusterState {
-    let mut operation = crate::operations::tests::operation("o1", 0, model::OperationState::Running);
+    let mut operation = crate::operations::tests::operation("o1", 0, management::OperationState::Running);
     EVIL.clone_into(&mut operation.title);
     let route = json!({ "Name": EVIL, "Service": EVIL, "ServiceID": "s1", "Certificate": { "Issuer": EVIL, "Error": EVIL } });
     ClusterState {

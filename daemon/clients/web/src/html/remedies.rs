@@ -4,8 +4,9 @@ use super::forms::Target;
 use super::{backups, boards, member, storage, whole_app};
 use crate::place::link;
 use crate::view::View;
+use management::api;
 use maud::{Markup, html};
-use model::{Condition, Remedy, RemedyAction as Action, Service, SubjectKind, api};
+use model::{Condition, Remedy, RemedyAction as Action, Service, SubjectKind};
 
 fn service<'a>(view: &View<'a>, condition: &Condition) -> Option<&'a Service> {
     view.state

@@ -9,8 +9,8 @@ use crate::boards::{Level, size};
 use crate::order;
 use crate::place::link;
 use crate::view::View;
+use management::api;
 use maud::{Markup, html};
-use model::api;
 use model::{DataDisk, DiskState, SubjectKind};
 
 pub(super) const FORGOTTEN: &str = "Only for a disk that is gone for good. The cluster stops waiting for it.";

@@ -6,9 +6,10 @@ use super::storage;
 use crate::app::App;
 use crate::order;
 use crate::view::View;
+use management::api;
+use management::{AppStatus, AppVolume};
 use maud::{Markup, html};
-use model::api;
-use model::{AppStatus, AppVolume, CARD, DiskState, Node, NodeState};
+use model::{CARD, DiskState, Node, NodeState};
 
 const TO: &str = "/act/app";
 const MIXED: &str =
@@ -49,7 +50,7 @@ pub(super) fn repeat_restore(app: &str, id: &str) -> Markup {
 fn proof(view: &View<'_>, status: &AppStatus) -> Markup {
     let buttons = [("run", "Back up now"), ("rehearse", "Rehearse a restore")];
     html! {
-        p #proof { (model::Rehearsals::summary(status.app.rehearsals.as_ref(), &|time| format!("on {}", view.time(time)))) }
+        p #proof { (management::Rehearsals::summary(status.app.rehearsals.as_ref(), &|time| format!("on {}", view.time(time)))) }
         @if view.is_admin() { (Target(super::backups::TO, &[("volume", &status.app.name)]).buttons("prove", &buttons)) }
     }
 }

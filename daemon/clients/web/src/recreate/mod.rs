@@ -12,7 +12,7 @@ use crate::image::Image;
 use axum::http::Method;
 use bytes::Bytes;
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::errdefs::Error;
 use model::{BoardReport, CONTAINER_MODE, CreateRequest, EndpointSettings, HostConfig, Restart, RestartName};
 use request::{Container, request};

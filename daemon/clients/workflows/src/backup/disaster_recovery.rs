@@ -3,10 +3,11 @@
 use super::{Settings, Snapshot};
 use anyhow::{Context as _, bail, ensure};
 use client::ApiClient;
-use model::api;
+use management::api;
+use management::{AppStatus, RestoreClusterRequest};
 use model::{
-    AppStatus, CLUSTER_PATH, ClusterMark, DiskAction, DiskList, DiskState, Hidden, Node, NodeState,
-    OperationId, RestoreClusterRequest, SnapshotTag, cluster_marks, cluster_of, first_names,
+    CLUSTER_PATH, ClusterMark, DiskAction, DiskList, DiskState, Hidden, Node, NodeState, OperationId,
+    SnapshotTag, cluster_marks, cluster_of, first_names,
 };
 
 /// The saved states of all clusters in a repository, the newest first.

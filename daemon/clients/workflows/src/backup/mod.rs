@@ -20,6 +20,6 @@ use serde_json::Value;
 
 /// Has the client's board work on a repository, and returns the result. `request` is a [`Settings::request`].
 async fn job<T: DeserializeOwned>(api_client: &ApiClient, request: &Value) -> anyhow::Result<T> {
-    let answer = api_client.work(model::api::backup_work(request)).await?;
+    let answer = api_client.work(management::api::backup_work(request)).await?;
     model::json::from_value(&answer["aux"]).context("parsing the result of the work on the repository")
 }

@@ -4,10 +4,10 @@ use super::{Settings, Snapshot, choice, snapshots};
 use crate::volume;
 use anyhow::{Context as _, bail, ensure};
 use client::ApiClient;
-use model::api;
+use management::api;
+use management::{AppStatus, Restore, RestoreApp};
 use model::{
-    AppSnapshot, AppStatus, BackupPlace, LocalCopy, LocalVolume, Node, NodeState, REPLICATED, Restore,
-    RestoreApp, SnapshotTag, Volume,
+    AppSnapshot, BackupPlace, LocalCopy, LocalVolume, Node, NodeState, REPLICATED, SnapshotTag, Volume,
 };
 use serde_json::Value;
 
@@ -189,7 +189,7 @@ pub async fn plan_app(
         format!("{name} has no such complete backup of one moment: see bramble backup ls, and restore single volumes with --volume")
     })?;
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
-    let on_board = |(volume, snapshot): (&model::AppVolume, &&Snapshot)| AppSnapshot {
+    let on_board = |(volume, snapshot): (&management::AppVolume, &&Snapshot)| AppSnapshot {
         volume: volume.name.clone(),
         node: volume
             .boards
@@ -232,19 +232,19 @@ pub async fn plan_lost(
     api_client: &ApiClient,
     name: &str,
     snapshot: &str,
-) -> anyhow::Result<model::RestoreLost> {
+) -> anyhow::Result<management::RestoreLost> {
     let known = volume::replicated(api_client)
         .await?
         .into_iter()
         .find(|known| known.volume.spec.name == name);
-    Ok(model::RestoreLost {
+    Ok(management::RestoreLost {
         volume: name.to_owned(),
         lost: known
             .with_context(|| format!("{name} is no replicated volume"))?
             .volume
             .id,
         snapshot: snapshot.to_owned(),
-        ..model::RestoreLost::default()
+        ..management::RestoreLost::default()
     })
 }
 

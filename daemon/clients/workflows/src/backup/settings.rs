@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use client::{ApiClient, status};
 use http::Method;
-use model::api;
+use management::api;
 use model::settings::backup::{self, REPOSITORY};
 use model::{BackupPlace, Labels, Secret, SecretSpec};
 use serde_json::{Value, json};

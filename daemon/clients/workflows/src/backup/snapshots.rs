@@ -3,7 +3,7 @@
 use super::{Settings, job};
 use anyhow::Context as _;
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::{CLUSTER_PATH, Cluster, ClusterMark, Snapshot};
 use serde_json::{Value, json};
 use std::time::Duration;

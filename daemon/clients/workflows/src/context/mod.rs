@@ -5,7 +5,7 @@ mod bundle;
 use anyhow::{Context as _, bail};
 use bundle::Bundle;
 use client::ApiClient;
-use model::api;
+use management::api;
 use model::{AccessRole, Grant};
 use serde_json::Value;
 use std::net::IpAddr;

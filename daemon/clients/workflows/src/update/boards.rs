@@ -1,7 +1,8 @@
 //! The boards' states during an update, for display.
 
-use model::{Availability, Node, Operation, OperationSpec};
-use spec::rollout::{Cluster, ClusterNode};
+use management::rollout::{Cluster, ClusterNode};
+use management::{Operation, OperationSpec};
+use model::{Availability, Node};
 
 /// A board during an update.
 #[derive(Clone, Debug, PartialEq, Eq)]

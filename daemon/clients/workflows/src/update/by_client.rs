@@ -5,8 +5,8 @@ use super::cluster_info;
 use super::rollout::{CHECK_INTERVAL, Follower, Rollout};
 use anyhow::bail;
 use client::ApiClient;
-use model::RolloutProgress;
-use spec::rollout::{Cluster, Step, explain_stop, next_step, observe};
+use management::RolloutProgress;
+use management::rollout::{Cluster, Step, explain_stop, next_step, observe};
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -1,8 +1,8 @@
 //! The cluster as the Engine API tells it, and what is done to its nodes.
 
 use client::ApiClient;
+use management::rollout::{Cluster, ClusterNode};
 use model::{Node, NodeSpec, Service, Task};
-use spec::rollout::{Cluster, ClusterNode};
 use std::collections::BTreeSet;
 
 /// The cluster now. `lacking_before`: services that lacked tasks when the run began, by id.

@@ -6,11 +6,10 @@ use super::source::Source;
 use anyhow::{Context as _, bail};
 use client::ApiClient;
 use client::operations::{NotDone, Polled, Watch, retry};
-use model::api;
-use model::{
-    BundlePlaces, Node, NodeId, Operation, OperationId, OperationSpec, OperationState, UpdateSystem,
-};
-use spec::rollout::ClusterNode;
+use management::api;
+use management::rollout::ClusterNode;
+use management::{BundlePlaces, Operation, OperationSpec, OperationState, UpdateSystem};
+use model::{Node, NodeId, OperationId};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

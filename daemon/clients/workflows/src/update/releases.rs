@@ -3,8 +3,8 @@
 use super::source::Source;
 use anyhow::Context as _;
 use client::ApiClient;
+use management::rollout::ReleasePolicy;
 use model::{Cluster, Node};
-use spec::rollout::ReleasePolicy;
 
 /// What the cluster does about new releases.
 ///

@@ -7,10 +7,11 @@ use super::source::Source;
 use super::{cluster_info, operation};
 use anyhow::bail;
 use client::ApiClient;
-use model::{OperationId, Protocol, RolloutProgress, UPDATE_STEP_MINUTES};
+use management::rollout::{Cluster, blockers, downgrade_blocker, protocol_blocker, skipped};
+use management::{RolloutProgress, UPDATE_STEP_MINUTES};
+use model::{OperationId, Protocol};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use spec::rollout::{Cluster, blockers, downgrade_blocker, protocol_blocker, skipped};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

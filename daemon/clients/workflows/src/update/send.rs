@@ -3,8 +3,8 @@
 use super::boards::boards;
 use super::by_client::Run;
 use super::rollout::CHECK_INTERVAL;
+use management::rollout::{Cluster, Step};
 use serde_json::Value;
-use spec::rollout::{Cluster, Step};
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -3,7 +3,7 @@
 use super::manifest::{self, Manifest};
 use anyhow::Context as _;
 use client::{ApiClient, Upload};
-use model::api;
+use management::api;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 

@@ -1,7 +1,8 @@
 //! Conditions of whole apps.
 
 use crate::ClusterView;
-use model::{App, AppStatus, Condition, ConditionKind, OperationSpec, Subject, SubjectKind};
+use management::{App, AppStatus, OperationSpec};
+use model::{Condition, ConditionKind, Subject, SubjectKind};
 
 pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
     let failed = cluster.view.apps().filter_map(|app| failed_rehearsal(app));

@@ -1,10 +1,11 @@
 //! Conditions of backups. The leader records the state of scheduled backups in the labels of the backup secret.
 
 use crate::ClusterView;
+use management::is_of_rehearsal;
 use model::settings::backup::{DAMAGED, FAILED, FOREIGN, LAST, REPOSITORY, SCHEDULE, UNFINISHED};
 use model::{
     BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, RemedyAction, Secret, Subject,
-    Timestamp, first_names, is_being_filled, is_of_rehearsal,
+    Timestamp, first_names, is_being_filled,
 };
 use spec::Schedule;
 use std::sync::Arc;

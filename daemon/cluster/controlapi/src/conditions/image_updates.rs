@@ -1,9 +1,10 @@
 //! Conditions of apps that update themselves.
 
 use crate::ClusterView;
+use management::{ImageUpdateState, ImageUpdateStatus};
 use model::{
-    AppUpdateMode, Condition, ConditionKind, ImageUpdateState, ImageUpdateStatus, Severity, Subject,
-    SubjectKind, first_names, short_digest, tag_and_digest,
+    AppUpdateMode, Condition, ConditionKind, Severity, Subject, SubjectKind, first_names, short_digest,
+    tag_and_digest,
 };
 
 /// The number of consecutive failed checks from which the condition is a warning: registries have short outages.

@@ -60,7 +60,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     all.extend(remote::conditions(cluster));
     all.extend(alerts::conditions(cluster));
     // A rehearsal reports on its copy of an app by itself.
-    all.retain(|condition| !model::is_of_rehearsal(&condition.subject.name));
+    all.retain(|condition| !management::is_of_rehearsal(&condition.subject.name));
     Condition::sort(&mut all);
     all
 }

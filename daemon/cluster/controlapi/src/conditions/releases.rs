@@ -1,8 +1,9 @@
 //! The condition that tells of a new release.
 
 use crate::ClusterView;
-use model::{AppUpdateMode, Condition, ConditionKind, OperationSpec, Subject};
-use spec::rollout::{ReleasePolicy, newer_release};
+use management::OperationSpec;
+use management::rollout::{ReleasePolicy, newer_release};
+use model::{AppUpdateMode, Condition, ConditionKind, Subject};
 
 pub(super) fn condition(cluster: &ClusterView) -> Option<Condition> {
     let (check, nodes) = (cluster.reports.release.as_ref()?, || {

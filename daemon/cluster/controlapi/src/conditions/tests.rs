@@ -449,11 +449,18 @@ fn superseded_files_are_shown_while_their_board_is_up() {
 fn a_volume_that_is_being_moved_has_no_twins() {
     let mut cluster = Cluster::new();
     cluster.local_volume("n1", json!([copy_on(1), copy_on(2)]));
-    let spec = model::OperationSpec::Move(model::Move {
+    let spec = management::OperationSpec::Move(management::Move {
         volumes: vec!["rows".to_owned()],
-        ..model::Move::default()
+        ..management::Move::default()
     });
-    cluster.change(|all| _ = all.create(model::Operation::new("o1".into(), spec, String::new(), at(0))));
+    cluster.change(|all| {
+        _ = all.create(management::Operation::new(
+            "o1".into(),
+            spec,
+            String::new(),
+            at(0),
+        ))
+    });
     assert!(!cluster.kinds(0).contains(&VolumeTwins));
 }
 

@@ -4,11 +4,11 @@ use crate::{BackupSlot, Board, Leader, Reporter, Runner, StepContext, Steps};
 use async_trait::async_trait;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
-use model::errdefs::Error;
-use model::{
-    Action, Operation, OperationId, OperationSpec, Progress, Protocol, Step, StepEvent, StepOutput,
-    StepRequest, Timestamp, Waiting,
+use management::{
+    Action, Operation, OperationSpec, Progress, Step, StepEvent, StepOutput, StepRequest, Waiting,
 };
+use model::errdefs::Error;
+use model::{OperationId, Protocol, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

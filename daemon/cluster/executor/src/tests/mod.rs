@@ -3,8 +3,9 @@
 mod fake;
 
 use fake::{CHUNKS, Cluster};
+use management::{Action, BackupStep, Restore, Save, StepEvent, StepOutput};
+use model::Protocol;
 use model::errdefs::Error;
-use model::{Action, BackupStep, Protocol, Restore, Save, StepEvent, StepOutput};
 
 const UNDO: Action = Action::Settle { committed: false };
 

@@ -1,7 +1,8 @@
 //! Answers from outside: about the tags that services follow, and about new releases.
 
 use super::{ReportedState, shortened};
-use model::{BundleManifest, ImageCheck, ReleaseCheck, ServiceId};
+use management::{BundleManifest, ReleaseCheck};
+use model::{ImageCheck, ServiceId};
 use std::sync::Arc;
 
 impl ReportedState {

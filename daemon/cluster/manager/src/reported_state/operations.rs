@@ -1,7 +1,8 @@
 //! Reports for local volumes and operations: the nodes' inventories, and the outcomes of steps.
 
 use super::{ReportedState, shortened};
-use model::{MAX_INVENTORY, NodeId, OperationId, StepEvent, VolumeInventory};
+use management::StepEvent;
+use model::{MAX_INVENTORY, NodeId, OperationId, VolumeInventory};
 use plan::StepReport;
 use std::sync::Arc;
 

@@ -8,7 +8,8 @@ pub(crate) use status::{lost_boards, status};
 
 use crate::board_constraints;
 use crate::draft::Draft;
-use model::{App, AppSpec, AppVersion, Service};
+use management::{App, AppSpec, AppVersion};
+use model::Service;
 use state::Format;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 /// All apps that have members, by name. A rehearsal's copy of an app is none.
 pub(crate) fn all(draft: &Draft<'_>) -> BTreeMap<String, Vec<Arc<Service>>> {
     let mut services = draft.services();
-    services.retain(|service| !model::is_of_rehearsal(service.app()));
+    services.retain(|service| !management::is_of_rehearsal(service.app()));
     services.sort_by(|a, b| a.spec.name.cmp(&b.spec.name));
     let mut all: BTreeMap<String, Vec<Arc<Service>>> = BTreeMap::new();
     for service in services {

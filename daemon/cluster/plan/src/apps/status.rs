@@ -5,9 +5,8 @@ use crate::constraint_enforcer::{can_hold, reserved};
 use crate::draft::{Draft, takes_tasks};
 use crate::scheduler::NodeSet;
 use crate::{Reports, board_constraints};
-use model::{
-    AppStatus, AppVersion, AppVolume, Node, NodeId, NodeRole, Service, TaskState, Timestamp, first_names,
-};
+use management::{AppStatus, AppVersion, AppVolume};
+use model::{Node, NodeId, NodeRole, Service, TaskState, Timestamp, first_names};
 use rand::Rng;
 use state::View;
 use std::cmp::Reverse;

@@ -11,9 +11,10 @@ use super::agenda::{Agenda, Subject};
 use super::reports::{Reports, must_be_stored, newer};
 use super::task_index::TaskIndex;
 use crate::scheduler::NodeInfo;
+use management::{App, Operation};
 use model::{
-    App, Config, LocalVolume, Network, NetworkId, Node, NodeId, NodeState, Operation, ReplicatedVolume,
-    Secret, Service, ServiceId, Task, TaskId, Timestamp,
+    Config, LocalVolume, Network, NetworkId, Node, NodeId, NodeState, ReplicatedVolume, Secret, Service,
+    ServiceId, Task, TaskId, Timestamp,
 };
 use spec::LabelOptions;
 use state::{Kind as _, Table, View, changed};

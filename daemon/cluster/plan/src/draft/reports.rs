@@ -2,9 +2,10 @@
 
 use imbl::OrdMap;
 use jiff::SignedDuration;
+use management::StepEvent;
 use model::{
-    Availability, ImageCheck, NodeId, NodeState, OperationId, ServiceId, StepEvent, Task, TaskId, TaskState,
-    TaskStatus, Timestamp, Unfit, VolumeId, VolumeInventory, VolumeReport,
+    Availability, ImageCheck, NodeId, NodeState, OperationId, ServiceId, Task, TaskId, TaskState, TaskStatus,
+    Timestamp, Unfit, VolumeId, VolumeInventory, VolumeReport,
 };
 use state::{Kind as _, View};
 use std::collections::BTreeMap;
@@ -42,7 +43,7 @@ pub struct Reports {
     /// The registries' last answers about the tags that services follow.
     pub image_checks: OrdMap<ServiceId, ImageCheck>,
     /// The last look for a new release.
-    pub release: Option<Arc<model::ReleaseCheck>>,
+    pub release: Option<Arc<management::ReleaseCheck>>,
 }
 
 /// A report on a step of an operation.

@@ -3,10 +3,9 @@
 use super::{Failure, apps, backups, present, updates};
 use crate::draft::Draft;
 use jiff::SignedDuration;
+use management::{Action, BackupStep, FailureKind, Operation, OperationSpec, Phase, Waiting};
 use model::settings::backup::REPOSITORY;
-use model::{
-    Action, BackupPlace, BackupStep, FailureKind, NodeId, NodeState, Operation, OperationSpec, Phase, Waiting,
-};
+use model::{BackupPlace, NodeId, NodeState};
 
 /// The wait from the moment at which a board went down.
 const PATIENCE: SignedDuration = SignedDuration::from_mins(10);

@@ -9,9 +9,8 @@ use crate::draft;
 use crate::draft::{Draft, Subject, takes_tasks};
 use crate::local_volumes::Binding;
 use jiff::SignedDuration;
-use model::{
-    Move, NodeId, NodeState, Operation, OperationSpec, OperationState, Phase, Task, Timestamp, UPDATING,
-};
+use management::{Move, Operation, OperationSpec, OperationState, Phase};
+use model::{NodeId, NodeState, Task, Timestamp, UPDATING};
 use std::fmt;
 use std::sync::Arc;
 

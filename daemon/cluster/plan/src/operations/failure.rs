@@ -1,6 +1,6 @@
 //! The error of an operation's rule.
 
-use model::{FailureKind, OperationStatus};
+use management::{FailureKind, OperationStatus};
 use std::fmt;
 
 /// An error with its kind. A plain message is a check that has failed.

@@ -3,7 +3,7 @@
 
 use super::{Failure, Next, Outcome, check_managers, present};
 use crate::draft::Draft;
-use model::{Action, Import, Operation, Phase, Step};
+use management::{Action, Import, Operation, Phase, Step};
 use state::Format;
 
 pub(super) fn check(draft: &Draft<'_>, spec: &Import) -> Result<String, String> {

@@ -12,9 +12,8 @@ use super::{
 };
 use crate::draft::Draft;
 use jiff::SignedDuration;
-use model::{
-    FailureKind, Operation, OperationSpec, OperationState, OperationStatus, Step, StepEvent, Task, TaskState,
-};
+use management::{FailureKind, Operation, OperationSpec, OperationState, OperationStatus, Step, StepEvent};
+use model::{Task, TaskState};
 use std::sync::Arc;
 
 /// The time for which a finishing operation waits for its services to run.

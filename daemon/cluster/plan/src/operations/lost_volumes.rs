@@ -11,10 +11,8 @@ use crate::apps::data::is_gone;
 use crate::constraint_enforcer::can_hold;
 use crate::draft::{Draft, takes_tasks};
 use crate::volumes;
-use model::{
-    Action, BackupStep, NodeId, Operation, OperationSpec, Phase, ReplicatedVolume, ReplicatedVolumeSpec,
-    Restore, RestoreLost, Step, restoring_name,
-};
+use management::{Action, BackupStep, Operation, OperationSpec, Phase, Restore, RestoreLost, Step};
+use model::{NodeId, ReplicatedVolume, ReplicatedVolumeSpec, restoring_name};
 use state::Format;
 use std::sync::Arc;
 

@@ -36,10 +36,8 @@ use crate::draft::{Draft, Subject};
 use crate::{Reason, Reports};
 use claims::Conflict;
 use failure::Failure;
-use model::{
-    Node, NodeId, NodeState, Operation, OperationId, OperationSpec, OperationStatus, Phase, Protocol, Step,
-    StepOutput, Timestamp,
-};
+use management::{Operation, OperationSpec, OperationStatus, Phase, Step, StepOutput};
+use model::{Node, NodeId, NodeState, OperationId, Protocol, Timestamp};
 use rand::Rng;
 use state::{Format, View};
 use std::sync::Arc;

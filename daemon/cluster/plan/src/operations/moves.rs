@@ -13,10 +13,8 @@ use crate::draft;
 use crate::draft::Draft;
 use crate::local_volumes::{self, Sharing};
 use crate::scheduler;
-use model::{
-    Action, Contents, Move, Node, NodeId, Operation, OperationSpec, Phase, ServiceId, Step, Task, TaskState,
-    Transfer,
-};
+use management::{Action, Move, Operation, OperationSpec, Phase, Step, Transfer};
+use model::{Contents, Node, NodeId, ServiceId, Task, TaskState};
 use state::Format;
 
 pub(super) fn title(draft: &Draft<'_>, spec: &Move) -> String {

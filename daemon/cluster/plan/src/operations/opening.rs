@@ -3,7 +3,8 @@
 use super::{backups, present, replicate, updates};
 use crate::draft::Draft;
 use crate::volumes;
-use model::{NodeId, OperationState, ReplicatedVolume};
+use management::OperationState;
+use model::{NodeId, ReplicatedVolume};
 
 /// The board that is to open the volume for an operation.
 pub(crate) fn opens(draft: &Draft<'_>, volume: &ReplicatedVolume) -> Option<NodeId> {

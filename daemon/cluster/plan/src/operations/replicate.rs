@@ -11,9 +11,9 @@ use super::{Failure, Next, Outcome, absence, followers, present};
 use crate::draft::Draft;
 use crate::volumes;
 use jiff::SignedDuration;
+use management::{Action, Operation, OperationSpec, Phase, Replicate, Step, Transfer};
 use model::{
-    Action, CopyState, Labels, NodeId, Operation, OperationSpec, Phase, Replicate, ReplicatedVolume,
-    ReplicatedVolumeSpec, Step, Transfer, VolumeCopy, VolumeId, replicating_name,
+    CopyState, Labels, NodeId, ReplicatedVolume, ReplicatedVolumeSpec, VolumeCopy, VolumeId, replicating_name,
 };
 use std::sync::Arc;
 
@@ -82,7 +82,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Replicate) -> Result<String, Strin
 /// The board that is to have the volume open, if it is the operation's new one.
 pub(super) fn opens(operation: &Operation, volume: &ReplicatedVolume) -> Option<NodeId> {
     let (OperationSpec::Replicate(Replicate { node, .. })
-    | OperationSpec::RestoreLost(model::RestoreLost { node, .. })) = &operation.spec
+    | OperationSpec::RestoreLost(management::RestoreLost { node, .. })) = &operation.spec
     else {
         return None;
     };

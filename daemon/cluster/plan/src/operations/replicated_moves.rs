@@ -9,7 +9,8 @@ use super::{Failure, Next, Outcome, absence, followers, moves, present};
 use crate::draft::Draft;
 use crate::local_volumes::Binding;
 use crate::volumes;
-use model::{Action, CARD, MoveReplicated, Operation, OperationSpec, Phase, ReplicatedVolume, Step};
+use management::{Action, MoveReplicated, Operation, OperationSpec, Phase, Step};
+use model::{CARD, ReplicatedVolume};
 use std::sync::Arc;
 
 pub(super) fn check(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<String, String> {

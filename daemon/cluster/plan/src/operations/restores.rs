@@ -8,9 +8,8 @@
 use super::{Failure, Next, Outcome, backups, followers, present};
 use crate::board_constraints::retarget_service;
 use crate::draft::Draft;
-use model::{
-    Action, BackupOutput, BackupStep, Contents, FailureKind, LocalCopy, Operation, Phase, Restore, Step,
-};
+use management::{Action, BackupOutput, BackupStep, FailureKind, Operation, Phase, Restore, Step};
+use model::{Contents, LocalCopy};
 
 /// Returns the title.
 pub(super) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String> {

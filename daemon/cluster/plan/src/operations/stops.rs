@@ -17,9 +17,8 @@ use crate::dependencies;
 use crate::draft::{Draft, Subject};
 use crate::orchestrator::restart::start::stop_timeout;
 use jiff::SignedDuration;
-use model::{
-    AppStop, Move, Operation, OperationSpec, OperationState, Phase, Service, ServiceId, Task, TaskState,
-};
+use management::{AppStop, Move, Operation, OperationSpec, OperationState, Phase};
+use model::{Service, ServiceId, Task, TaskState};
 use std::sync::Arc;
 
 /// After this time an operation goes on whose boards stop the remaining tasks, or say why they can't.

@@ -2,7 +2,7 @@
 //! may have replaced its volume. The restore's commit clears the mark.
 
 use crate::draft::Draft;
-use model::{App, RestoreApp};
+use management::{App, RestoreApp};
 
 /// The app whose unfinished restore has this volume.
 pub(super) fn app_of<'d>(draft: &'d Draft<'_>, volume: &String) -> Option<&'d str> {

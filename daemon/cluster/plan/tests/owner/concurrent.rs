@@ -9,6 +9,7 @@
 //! Once the faults are over, every operation ends, and the remedy of a condition brings the app back.
 
 use super::home::{Home, VOLUMES, move_to, protection, rehearsal};
+use management::*;
 use model::*;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};

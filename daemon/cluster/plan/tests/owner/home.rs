@@ -6,6 +6,7 @@
 use super::jobs::Jobs;
 use crate::simulated::{SECOND, SimulatedCluster, disks, node_id, spec};
 use controlapi::ClusterView;
+use management::*;
 use model::*;
 use rand::RngExt as _;
 use state::Transaction;

@@ -2,6 +2,7 @@
 
 use crate::simulated::SimulatedCluster;
 use bramble_plan::StepReport;
+use management::*;
 use model::*;
 use rand::RngExt as _;
 use std::collections::BTreeMap;

@@ -12,6 +12,7 @@ mod jobs;
 
 use crate::simulated::{disks, node_id, spec};
 use home::{Home, move_to, protection};
+use management::*;
 use model::*;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;

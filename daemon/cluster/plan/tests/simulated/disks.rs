@@ -3,6 +3,7 @@
 
 use super::SimulatedCluster;
 use bramble_plan::StepReport;
+use management::*;
 use model::*;
 use state::Transaction;
 use std::collections::{BTreeMap, BTreeSet};

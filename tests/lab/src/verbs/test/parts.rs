@@ -87,6 +87,7 @@ pub const FIRST_TIER: [&Part; 6] = [&SETUP, &BUILD, &VERIFY, &UNIT, &E2E, &CHAOS
 const LIBRARIES: &[&str] = &["Cargo.lock", "Cargo.toml"];
 const STORE: &[&str] = &[
     "daemon/model",
+    "daemon/management",
     "daemon/cluster/state",
     "daemon/cluster/store",
     "daemon/cluster/rpc",
@@ -103,7 +104,7 @@ const UPDATES: &[&str] = &[
     "daemon/api/server/src/routes/updates",
     "daemon/cluster/plan/src/operations/system",
     "daemon/controllers/src/operations/system",
-    "daemon/spec/src/rollout",
+    "daemon/management/src/rollout",
 ];
 const REPLICATION: &[&str] = &[
     "daemon/storage/drbd",

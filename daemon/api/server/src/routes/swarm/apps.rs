@@ -1,6 +1,6 @@
 //! `/bramble/applications`: whole apps, for `bramble app` and the web page. Docker has no such routes.
 //!
-//! Moves, protection and recovery are operations: [`model::MoveApp`], [`model::ProtectApp`] and [`model::RecoverApp`].
+//! Moves, protection and recovery are operations: [`management::MoveApp`], [`management::ProtectApp`] and [`management::RecoverApp`].
 
 use crate::Error;
 use crate::roles::Client;
@@ -11,7 +11,8 @@ use axum::http::StatusCode;
 use axum::routing::{get, put};
 use controlapi::{Request, app_removal};
 use httpd::{HttpError, JsonList, Query};
-use model::{AccessRole, AppStatus, AppWish, OperationSpec, RemoveApp};
+use management::{AppStatus, AppWish, OperationSpec, RemoveApp};
+use model::AccessRole;
 
 /// The longest name of an app to remove, in bytes. The operation stores the name, even if there is no such app.
 const MAX_NAME: usize = 255;

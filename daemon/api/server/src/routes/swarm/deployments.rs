@@ -13,7 +13,8 @@ use controlapi::deployments::{self, Refusal};
 use controlapi::{PublicView, Request};
 use httpd::HttpError;
 use httpd::body::JsonBody;
-use model::{DeployedService, Deployment, DeploymentRemark, DeploymentReview, ServiceId};
+use management::{DeployedService, Deployment, DeploymentRemark, DeploymentReview};
+use model::ServiceId;
 use std::collections::BTreeMap;
 
 /// Each service is checked against all others, on a thread that serves requests.

@@ -1,6 +1,6 @@
 //! `/bramble/apps`: services that update themselves, for `bramble app` and the web page. Docker has no such routes.
 //!
-//! Updates and restores are operations: [`model::UpdateApp`] and [`model::RestoreApp`].
+//! Updates and restores are operations: [`management::UpdateApp`] and [`management::RestoreApp`].
 
 use super::services;
 use crate::Error;
@@ -11,7 +11,8 @@ use axum::routing::{get, put};
 use axum::{Json, Router};
 use controlapi::Request;
 use httpd::{HttpError, JsonList};
-use model::{AppUpdateMode, ImageUpdateStatus};
+use management::ImageUpdateStatus;
+use model::AppUpdateMode;
 
 /// The routes; only the leader answers them.
 pub(crate) fn routes() -> Router<ApiState> {

@@ -7,7 +7,7 @@ use crate::backend::backups::{BackupRequest, Backups};
 use crate::backend::operations::Operations;
 use async_trait::async_trait;
 use bytes::Bytes;
-use model::{StepEvent, StepRequest};
+use management::{StepEvent, StepRequest};
 
 fn said(text: String) -> Stream<Bytes> {
     Box::pin(futures::stream::once(async move { Ok(text.into()) }))
@@ -23,7 +23,7 @@ impl Backups for MockBackend {
     }
     async fn restore_cluster(
         &self,
-        request: model::RestoreClusterRequest,
+        request: management::RestoreClusterRequest,
     ) -> Result<model::OperationId, Error> {
         Err(Error::Invalid(format!(
             "there is no snapshot {}",

@@ -31,15 +31,19 @@ impl crate::backend::updates::Updates for MockBackend {
         let steps = [Ok(Step::Writing(50, said)), Err("LastError: x".to_owned())];
         Ok(Box::pin(futures::stream::iter(steps)))
     }
-    async fn keep_bundle(&self, _: Option<u64>, _: Stream<Bytes>) -> Result<model::BundleManifest, Error> {
+    async fn keep_bundle(
+        &self,
+        _: Option<u64>,
+        _: Stream<Bytes>,
+    ) -> Result<management::BundleManifest, Error> {
         Err(Error::Invalid("the bundle is refused".into()))
     }
     async fn kept_bundle(&self) -> Result<Stream<Bytes>, Error> {
         Err(Error::not_found("a bundle"))
     }
-    async fn bundle_manifest(&self, url: &str) -> Result<model::BundleManifest, Error> {
+    async fn bundle_manifest(&self, url: &str) -> Result<management::BundleManifest, Error> {
         match url {
-            "http://a/b?c" => Ok(model::BundleManifest {
+            "http://a/b?c" => Ok(management::BundleManifest {
                 compatible: "bramble-arm64".into(),
                 version: Some("2".into()),
                 protocol: None,

@@ -17,8 +17,9 @@ use crate::constraint_enforcer::reserves;
 use crate::draft::address_index::is_alike;
 use crate::draft::task_index::has_mounts;
 use crate::draft::{SlotKey, Subject};
+use management::App;
 use model::{
-    App, Membership, Network, NetworkId, Node, NodeDescription, NodeId, NodeSpec, Service, ServiceId, Task,
+    Membership, Network, NetworkId, Node, NodeDescription, NodeId, NodeSpec, Service, ServiceId, Task,
     TaskId, TaskState,
 };
 use spec::LabelOptions;

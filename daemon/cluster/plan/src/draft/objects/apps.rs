@@ -2,7 +2,8 @@
 
 use super::Draft;
 use crate::draft::writers::Planner;
-use model::{App, AppSpec, AppVersion, Meta, Service};
+use management::{App, AppSpec, AppVersion};
+use model::{Meta, Service};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -2,7 +2,8 @@
 
 use super::Draft;
 use crate::draft::writers::Planner;
-use model::{LocalVolume, Operation, OperationId};
+use management::Operation;
+use model::{LocalVolume, OperationId};
 use state::{Format, Kind as _, Transaction};
 use std::sync::Arc;
 

@@ -3,7 +3,8 @@
 use super::Draft;
 use crate::draft::reports::must_be_stored;
 use crate::draft::{Plan, PlanCache};
-use model::{App, Network, ReplicatedVolume, Service, Task};
+use management::App;
+use model::{Network, ReplicatedVolume, Service, Task};
 use state::{Kind as _, Transaction, changed};
 use std::sync::Arc;
 

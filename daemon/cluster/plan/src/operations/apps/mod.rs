@@ -14,7 +14,8 @@ pub(super) mod switch;
 use super::{Failure, Next, add_note, check_spec};
 use crate::apps::data::{self, AppData};
 use crate::draft::Draft;
-use model::{FailureKind, Operation, OperationParts, OperationSpec, OperationState, Phase, Service};
+use management::{FailureKind, Operation, OperationParts, OperationSpec, OperationState, Phase};
+use model::Service;
 use state::Format;
 use std::sync::Arc;
 

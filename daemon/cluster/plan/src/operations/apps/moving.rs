@@ -5,7 +5,8 @@ use crate::board_constraints::{self, retarget_service};
 use crate::draft::{Draft, takes_tasks};
 use crate::operations::{Failure, Next, followers, moves, present};
 use crate::{new_task, scheduler};
-use model::{CARD, LocalCopy, Move, MoveApp, MoveReplicated, Node, NodeId, OperationSpec, Service, Task};
+use management::{Move, MoveApp, MoveReplicated, OperationSpec};
+use model::{CARD, LocalCopy, Node, NodeId, Service, Task};
 use std::collections::BTreeMap;
 
 pub(super) fn plan(

@@ -6,7 +6,8 @@ use crate::board_constraints::{self, retarget_service};
 use crate::draft::{Draft, takes_tasks};
 use crate::operations::{Failure, Next, add_note};
 use jiff::SignedDuration;
-use model::{Contents, Operation, OperationSpec, Phase, ProtectApp, Replicate};
+use management::{Operation, OperationSpec, Phase, ProtectApp, Replicate};
+use model::Contents;
 
 /// For a second board to be chosen. Its copy may then take any time.
 const PLACEMENT_TIMEOUT: SignedDuration = SignedDuration::from_mins(2);

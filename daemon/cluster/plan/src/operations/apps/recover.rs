@@ -5,7 +5,7 @@ use crate::apps;
 use crate::board_constraints::retarget_service;
 use crate::draft::{Draft, takes_tasks};
 use crate::operations::{Failure, Next, present, unfinished_restores};
-use model::{Operation, OperationSpec, RecoverApp, Restore};
+use management::{Operation, OperationSpec, RecoverApp, Restore};
 
 pub(super) fn plan(
     draft: &Draft<'_>,

@@ -7,7 +7,7 @@
 
 use crate::draft::Draft;
 use crate::operations::{Failure, Next, Outcome, check_release, stops};
-use model::{Action, Operation, Phase, RemoveApp, Step};
+use management::{Action, Operation, Phase, RemoveApp, Step};
 
 /// The longest name of an app, in bytes.
 const MAX_NAME: usize = 255;

@@ -6,7 +6,7 @@
 use super::parts_of;
 use crate::draft::Draft;
 use crate::operations::stops;
-use model::{Operation, OperationState, Phase};
+use management::{Operation, OperationState, Phase};
 use std::sync::Arc;
 
 /// True of a part that has copied its volume, and waits for the app to stop.

@@ -4,7 +4,8 @@ use super::{home, is_trusted};
 use crate::apps;
 use crate::draft::Draft;
 use crate::operations::unfinished_restores;
-use model::{Backup, NodeId, NodeState, SavedApp, connected_groups};
+use management::{Backup, SavedApp};
+use model::{NodeId, NodeState, connected_groups};
 use std::collections::BTreeSet;
 
 /// All apps, in groups that share no volume.

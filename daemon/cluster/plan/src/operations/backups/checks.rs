@@ -3,8 +3,9 @@
 use super::{add_failure, on_leader, records};
 use crate::draft::Draft;
 use crate::operations::{Failure, Next, Outcome};
+use management::{Action, BackupOutput, BackupStep, FailureKind, Operation, Phase};
 use model::settings::backup::DAMAGED;
-use model::{Action, BackupOutput, BackupPlace, BackupStep, FailureKind, Operation, Phase, first_names};
+use model::{BackupPlace, first_names};
 
 /// The rule of `bramble backup check`, which reads one place after the other.
 pub(in crate::operations) fn next(

@@ -20,10 +20,13 @@ mod unsaved;
 use super::{Failure, Next, Outcome, add_note, check_managers, opening, unfinished_restores};
 use crate::draft::Draft;
 use jiff::SignedDuration;
+use management::{
+    Action, Backup, BackupOutput, BackupStatus, BackupStep, FailureKind, Operation, OperationSpec, Phase,
+    Step, is_of_rehearsal,
+};
 use model::{
-    Action, Backup, BackupOutput, BackupPlace, BackupStatus, BackupStep, Contents, FailureKind, LocalCopy,
-    LocalVolume, Node, NodeId, Operation, OperationId, OperationSpec, Phase, ReplicatedVolume, Step,
-    first_names, is_being_filled, is_of_rehearsal,
+    BackupPlace, Contents, LocalCopy, LocalVolume, Node, NodeId, OperationId, ReplicatedVolume, first_names,
+    is_being_filled,
 };
 use state::Format;
 use std::collections::BTreeSet;

@@ -2,8 +2,9 @@
 
 use super::home;
 use crate::draft::Draft;
+use management::SavedVolume;
 use model::settings::backup::ID;
-use model::{BackupPlace, ReplicatedVolume, SavedVolume, VolumeBackup};
+use model::{BackupPlace, ReplicatedVolume, VolumeBackup};
 
 /// A volume's last backup at each place.
 type Records = [Option<VolumeBackup>; 2];

@@ -5,8 +5,9 @@ use crate::draft::time::{after, wait};
 use crate::operations::Failure;
 use crate::operations::claims::{self, Resource};
 use jiff::SignedDuration;
+use management::{Backup, Operation, OperationSpec, Phase};
+use model::BackupPlace;
 use model::settings::backup::{FAILED, FAILURES, FOREIGN, KEEP, LAST, SCHEDULE, UNFINISHED};
-use model::{Backup, BackupPlace, Operation, OperationSpec, Phase};
 use spec::Schedule;
 use std::time::Duration;
 

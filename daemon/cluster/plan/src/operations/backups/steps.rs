@@ -3,10 +3,10 @@
 use super::{apps, home, is_saved, is_trusted, unattempted, volumes_saved_by};
 use crate::draft::Draft;
 use crate::operations::{Next, absence, add_note, claims};
-use model::{
-    Action, Backup, BackupStatus, BackupStep, Node, NodeId, NodeState, Operation, OperationStatus, Phase,
-    Save, SavedApp, Step,
+use management::{
+    Action, Backup, BackupStatus, BackupStep, Operation, OperationStatus, Phase, Save, SavedApp, Step,
 };
+use model::{Node, NodeId, NodeState};
 use state::Format;
 use std::collections::BTreeSet;
 

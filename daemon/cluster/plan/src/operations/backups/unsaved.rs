@@ -3,7 +3,8 @@
 use super::{add_failure, home, is_trusted, unattempted, volumes_saved_by};
 use crate::draft::Draft;
 use crate::operations::{add_note, present};
-use model::{Backup, Contents, LocalCopy, NodeState, Operation, first_names};
+use management::{Backup, Operation};
+use model::{Contents, LocalCopy, NodeState, first_names};
 use std::collections::BTreeSet;
 
 /// Says why volumes were not saved.

@@ -15,7 +15,8 @@ mod needs;
 pub(super) use needs::locks_of_spec;
 
 use crate::draft::Draft;
-use model::{NodeId, Operation, OperationId, Phase, Timestamp, Waiting};
+use management::{Operation, Phase, Waiting};
+use model::{NodeId, OperationId, Timestamp};
 use std::cmp::Reverse;
 
 /// What operations compete for.

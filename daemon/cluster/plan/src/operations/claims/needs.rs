@@ -4,7 +4,8 @@ use super::{Claim, Priority, Resource};
 use crate::apps;
 use crate::draft::Draft;
 use crate::operations::{backups, stops, updates};
-use model::{Action, NodeId, Operation, OperationSpec, OperationState, Phase, Step};
+use management::{Action, Operation, OperationSpec, OperationState, Phase, Step};
+use model::NodeId;
 
 pub(super) fn volume_locks(names: &[String]) -> Vec<Claim> {
     names

@@ -5,7 +5,8 @@ use crate::board_constraints::{self, names, retarget_service};
 use crate::constraint_enforcer::can_hold;
 use crate::draft::{Draft, takes_tasks};
 use crate::operations::{backups, moves};
-use model::{Node, NodeId, NodeState, OldBoard, Operation, Recovery, RestartName, Service};
+use management::{OldBoard, Operation, Recovery};
+use model::{Node, NodeId, NodeState, RestartName, Service};
 use std::sync::Arc;
 
 /// The boards that can get volumes and containers.

@@ -4,10 +4,10 @@ use super::store::RecoveryInput;
 use crate::draft::Draft;
 use crate::local_volumes;
 use crate::operations::backups::apps::all_groups;
+use management::{LostImage, LostVolume, Recovery, is_of_rehearsal};
 use model::{
-    Contents, LocalCopy, LocalVolume, LostImage, LostVolume, Meta, Mount, NodeId, Recovery, Service,
-    Snapshot, SnapshotTag, VolumeBackup, VolumeUser, first_names, is_being_filled, is_of_rehearsal,
-    last_moment,
+    Contents, LocalCopy, LocalVolume, Meta, Mount, NodeId, Service, Snapshot, SnapshotTag, VolumeBackup,
+    VolumeUser, first_names, is_being_filled, last_moment,
 };
 use std::collections::{BTreeMap, BTreeSet};
 

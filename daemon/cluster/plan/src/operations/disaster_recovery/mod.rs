@@ -22,11 +22,11 @@ use crate::constraint_enforcer::can_hold;
 use crate::draft::Draft;
 use crate::orchestrator::update::bump_version;
 use jiff::SignedDuration;
-use model::{
-    Action, BackupStep, Contents, FailureKind, LocalCopy, LostImage, LostVolume, NodeId, NodeState,
-    Operation, OperationSpec, OperationState, Phase, Recovery, Restore, RestoreCluster, RestoreLost, Step,
-    size_in_words,
+use management::{
+    Action, BackupStep, FailureKind, LostImage, LostVolume, Operation, OperationSpec, OperationState, Phase,
+    Recovery, Restore, RestoreCluster, RestoreLost, Step,
 };
+use model::{Contents, LocalCopy, NodeId, NodeState, size_in_words};
 use std::collections::BTreeMap;
 
 /// For the new boards to join, and for their data disks to be checked.

@@ -1,6 +1,7 @@
 //! The new boards for the volumes of a restored cluster.
 
-use model::{LostVolume, NodeId};
+use management::LostVolume;
+use model::NodeId;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

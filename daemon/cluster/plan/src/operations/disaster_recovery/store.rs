@@ -6,9 +6,10 @@
 use super::inventory;
 use crate::draft::{Draft, Planner};
 use crate::{Reports, board_constraints, local_volumes};
+use management::{App, OldBoard, Operation, OperationSpec, RestoreCluster};
 use model::{
-    App, ImageName, LocalVolume, Membership, Meta, Node, NodeId, NodeRole, NodeSpec, OldBoard, Operation,
-    OperationId, OperationSpec, Protocol, RestoreCluster, Snapshot, TaskState, Timestamp,
+    ImageName, LocalVolume, Membership, Meta, Node, NodeId, NodeRole, NodeSpec, OperationId, Protocol,
+    Snapshot, TaskState, Timestamp,
 };
 use rand::Rng;
 use state::{Transaction, View};

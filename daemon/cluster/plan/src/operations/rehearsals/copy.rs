@@ -2,10 +2,11 @@
 
 use crate::draft::Draft;
 use crate::{Reports, new_task};
+use management::{Operation, OperationSpec, rehearsal_name};
 use model::{
-    ContainerSpec, Driver, Hidden, Labels, Mount, NetworkAttachmentConfig, NetworkSpec, Operation,
-    OperationSpec, Placement, Replicated, ReplicatedJob, STACK_LABEL, Service, ServiceMode, ServiceSpec,
-    TaskSpec, Timestamp, VolumeOptions, rehearsal_name,
+    ContainerSpec, Driver, Hidden, Labels, Mount, NetworkAttachmentConfig, NetworkSpec, Placement,
+    Replicated, ReplicatedJob, STACK_LABEL, Service, ServiceMode, ServiceSpec, TaskSpec, Timestamp,
+    VolumeOptions,
 };
 use rand::Rng;
 use state::View;

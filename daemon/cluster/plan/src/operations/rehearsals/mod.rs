@@ -18,10 +18,11 @@ use crate::draft::{Draft, takes_tasks};
 use crate::orchestrator::update::settings::start_limit;
 use crate::{new_task, platforms};
 use jiff::SignedDuration;
-use model::{
-    Action, BackupStep, Contents, FailureKind, NodeId, Operation, Phase, RehearsalProgress, Rehearsals,
-    Rehearse, Restore, Service, Step, StepOutput, TaskState, VolumeBackup, rehearsal_name, size_in_words,
+use management::{
+    Action, BackupStep, FailureKind, Operation, Phase, RehearsalProgress, Rehearsals, Rehearse, Restore,
+    Step, StepOutput, rehearsal_name,
 };
+use model::{Contents, NodeId, Service, TaskState, VolumeBackup, size_in_words};
 use state::Format;
 use std::sync::Arc;
 

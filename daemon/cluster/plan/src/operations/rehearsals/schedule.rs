@@ -7,8 +7,9 @@ use crate::draft::time::after;
 use crate::operations::begin_automatic;
 use crate::operations::claims::{self, Resource};
 use jiff::SignedDuration;
+use management::{OperationSpec, Rehearse};
 use model::settings::backup::{FAILED, LAST, SCHEDULE, UNFINISHED};
-use model::{BackupPlace, OperationSpec, Rehearse, Service};
+use model::{BackupPlace, Service};
 use std::sync::Arc;
 
 /// The container label by which `false` leaves an app out.

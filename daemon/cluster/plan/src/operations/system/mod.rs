@@ -1,7 +1,7 @@
 //! Updates of the boards' systems.
 //!
 //! ```text
-//!  writing: each board gets the bundle, and writes its idle slot → restarting: one board after the other, as `spec::rollout` decides
+//!  writing: each board gets the bundle, and writes its idle slot → restarting: one board after the other, as `management::rollout` decides
 //! ```
 //! Only the first board fetches the bundle; the others get it from boards that have it. No board is drained before all are written.
 
@@ -11,12 +11,12 @@ use super::claims::{self, Resource};
 use super::{Failure, Next, Outcome, add_note, check_managers, older_release, present};
 use crate::draft::Draft;
 use jiff::SignedDuration;
-use model::{
-    Action, BundlePlaces, FailureKind, Node, NodeId, NodeRole, Operation, Phase, Protocol, Service,
-    ServiceId, Step, SystemProgress, SystemStep, TaskState, UpdateActivity, UpdateSystem, first_names,
-    is_of_rehearsal,
+use management::rollout::{self, Cluster, ClusterNode, Step as Turn};
+use management::{
+    Action, BundlePlaces, FailureKind, Operation, Phase, Step, SystemProgress, SystemStep, UpdateActivity,
+    UpdateSystem, is_of_rehearsal,
 };
-use spec::rollout::{self, Cluster, ClusterNode, Step as Turn};
+use model::{Node, NodeId, NodeRole, Protocol, Service, ServiceId, TaskState, first_names};
 use state::Format;
 use std::collections::BTreeMap;
 

@@ -2,12 +2,10 @@
 
 use crate::draft::Draft;
 use crate::operations::begin_automatic;
-use model::{
-    AppUpdateMode, BundlePlaces, OperationSpec, Protocol, UPDATE_FAILED_LABEL, UPDATE_STEP_MINUTES,
-    UpdateSystem,
-};
+use management::rollout::{ReleasePolicy, newer_release, protocol_blocker};
+use management::{BundlePlaces, OperationSpec, UPDATE_STEP_MINUTES, UpdateSystem};
+use model::{AppUpdateMode, Protocol, UPDATE_FAILED_LABEL};
 use spec::UpdateWindow;
-use spec::rollout::{ReleasePolicy, newer_release, protocol_blocker};
 
 pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
     let Some((check, cluster)) = draft.reports.release.clone().zip(draft.cluster()) else {

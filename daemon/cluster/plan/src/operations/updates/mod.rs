@@ -19,10 +19,8 @@ use crate::Reports;
 use crate::draft::time::after;
 use crate::draft::{Draft, Subject};
 use jiff::SignedDuration;
-use model::{
-    ImageUpdateState, ImageUpdateStatus, Operation, OperationSpec, Phase, ReplicatedVolume, Service,
-    Timestamp, UPDATE_LABEL, UpdateApp,
-};
+use management::{ImageUpdateState, ImageUpdateStatus, Operation, OperationSpec, Phase, UpdateApp};
+use model::{ReplicatedVolume, Service, Timestamp, UPDATE_LABEL};
 use rand::Rng;
 use readiness::Readiness;
 use state::View;

@@ -6,9 +6,10 @@ use crate::draft::time::{after, wait};
 use crate::operations::check_managers;
 use crate::operations::claims::{self, Conflict, Resource};
 use jiff::SignedDuration;
+use management::Operation;
 use model::{
-    AppPostponement, AppUpdateMode, AppUpdates, Backoff, NewerImage, NodeState, Operation, Service,
-    ServiceId, TaskState, Timestamp, UpdateState, short_digest, tag_and_digest,
+    AppPostponement, AppUpdateMode, AppUpdates, Backoff, NewerImage, NodeState, Service, ServiceId,
+    TaskState, Timestamp, UpdateState, short_digest, tag_and_digest,
 };
 use spec::{UpdatePolicy, UpdateWindow};
 use state::Format;
@@ -22,7 +23,7 @@ const LAST_RETRY: Duration = Duration::from_secs(12 * 3600);
 /// The number of consecutive failures from which a task counts as crash-looping.
 const CRASH_LOOP: u32 = 2;
 
-/// The states of [`model::ImageUpdateState`], with their reasons.
+/// The states of [`management::ImageUpdateState`], with their reasons.
 pub(super) enum Readiness {
     Unknown,
     Current,

@@ -13,10 +13,8 @@ use crate::operations::{
 };
 use crate::orchestrator::update::bump_version;
 use jiff::SignedDuration;
-use model::{
-    Action, AppSnapshot, BackupStep, LocalCopy, NodeId, Operation, Phase, Restore, RestoreApp, Service, Step,
-    UpdateState,
-};
+use management::{Action, BackupStep, Operation, Phase, Restore, RestoreApp, Step};
+use model::{AppSnapshot, LocalCopy, NodeId, Service, UpdateState};
 use state::Format;
 
 /// For the tasks to stop, and for a replicated volume to open.

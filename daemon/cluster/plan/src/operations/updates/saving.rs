@@ -14,7 +14,8 @@ use crate::operations::claims::{self, Resource};
 use crate::operations::{Failure, Next, Outcome, add_note, backups, opening, stops};
 use crate::orchestrator::update::settings::start_limit;
 use jiff::SignedDuration;
-use model::{AppSnapshot, AppStop, Backup, Operation, Phase, SavedVolume, Service, short_digest};
+use management::{AppStop, Backup, Operation, Phase, SavedVolume};
+use model::{AppSnapshot, Service, short_digest};
 
 /// The longest stop of an app. The repository may hang.
 const MAX_STOP: SignedDuration = SignedDuration::from_mins(15);

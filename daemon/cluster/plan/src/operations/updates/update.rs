@@ -12,10 +12,8 @@ use crate::draft::Draft;
 use crate::operations::{Failure, Next, Outcome, add_note, check_managers};
 use crate::orchestrator::update::bump_version;
 use jiff::SignedDuration;
-use model::{
-    Action, AppPostponement, AppProgress, AppUpdateMode, Operation, Phase, Service, ServiceUpdate, Step,
-    UpdateApp, is_digest, short_digest, tag_and_digest,
-};
+use management::{Action, AppProgress, Operation, Phase, ServiceUpdate, Step, UpdateApp};
+use model::{AppPostponement, AppUpdateMode, Service, is_digest, short_digest, tag_and_digest};
 use state::Format;
 use std::sync::Arc;
 

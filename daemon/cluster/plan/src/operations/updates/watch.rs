@@ -9,11 +9,9 @@ use crate::orchestrator::restart::policy::is_failure;
 use crate::orchestrator::restart::start::STOP_TIMEOUT;
 use crate::orchestrator::update::settings::start_limit;
 use jiff::SignedDuration;
+use management::{FailureKind, Operation, Phase};
 use model::errdefs::Reason;
-use model::{
-    AppFailure, FailureKind, NodeState, Operation, Phase, Service, TaskState, Timestamp, UpdateState,
-    UpdateStatus,
-};
+use model::{AppFailure, NodeState, Service, TaskState, Timestamp, UpdateState, UpdateStatus};
 
 /// The reason why a user's own change cancels an update.
 pub(super) const REPLACED: &str = "a user has updated the service meanwhile";

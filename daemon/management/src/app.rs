@@ -1,9 +1,9 @@
 //! Apps: the services or containers that an owner handles as one, with their volumes.
 //!
-//! An app's members are found by [`Service::app`]. The store has an [`App`] for each app with a version, and for any other app while its
+//! An app's members are found by [`model::Service::app`]. The store has an [`App`] for each app with a version, and for any other app while its
 //! [`AppSpec`] is not the default, or it has had a rehearsal or an unfinished restore.
 
-use crate::{Labels, Meta, Service, ServiceId, VolumeBackup, first_names};
+use model::{Labels, Meta, ServiceId, VolumeBackup, first_names};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -13,8 +13,6 @@ pub const APP_LABEL: &str = "com.bramble.app";
 pub const APP_VERSION_LABEL: &str = "com.bramble.app.version";
 /// The label of a version's config, with the name of its ready app.
 pub const APP_ORIGIN_LABEL: &str = "com.bramble.app.origin";
-/// The label of the containers, networks and volumes of `docker compose`.
-pub const PROJECT_LABEL: &str = "com.docker.compose.project";
 
 /// An app.
 #[skip_serializing_none]
@@ -188,7 +186,7 @@ impl AppStatus {
     }
 
     /// The data that the app loses if it continues from its backups, as sentences; empty if it loses none.
-    pub fn recovery_loss(&self, time: &dyn Fn(crate::Timestamp) -> String) -> Vec<String> {
+    pub fn recovery_loss(&self, time: &dyn Fn(model::Timestamp) -> String) -> Vec<String> {
         let (lost, kept): (Vec<_>, Vec<_>) = self.volumes.iter().partition(|volume| volume.is_lost);
         let loss = |volume: &AppVolume| {
             let since = time(volume.last_backup.as_ref()?.time);
@@ -203,20 +201,5 @@ impl AppStatus {
             ));
         }
         lines
-    }
-}
-
-impl Service {
-    /// The name of its app: that of its stack or Compose project, or else its own.
-    pub fn app(&self) -> &str {
-        let project = || {
-            let labels = self.spec.task_template.container_spec.as_ref()?.labels.as_ref()?;
-            labels.get(PROJECT_LABEL).map(String::as_str)
-        };
-        match self.standalone {
-            Some(_) => project(),
-            None => self.spec.stack(),
-        }
-        .unwrap_or(&self.spec.name)
     }
 }

@@ -1,7 +1,8 @@
 //! New releases: where the cluster looks for them, and whether one is newer than its boards' systems.
 
+use crate::ReleaseCheck;
 use model::settings::{RELEASES, RELEASES_URL, RELEASES_WINDOW};
-use model::{AppUpdateMode, ClusterSpec, Node, NodeRole, ReleaseCheck, SYSTEM_LABEL};
+use model::{AppUpdateMode, ClusterSpec, Node, NodeRole, SYSTEM_LABEL};
 
 const DEFAULT_WINDOW: &str = "03:00-05:00";
 
@@ -10,7 +11,7 @@ const DEFAULT_WINDOW: &str = "03:00-05:00";
 pub struct ReleasePolicy {
     /// The reaction to a new release.
     pub mode: AppUpdateMode,
-    /// The times at which an automatic update may begin, for [`crate::UpdateWindow::parse`].
+    /// The times at which an automatic update may begin, for `spec::UpdateWindow`.
     pub window: String,
     /// The URL of the latest release's bundle. Images that owners build themselves have none.
     pub url: Option<String>,

@@ -1,9 +1,7 @@
 //! The status of an operation: its state, its phase, what it waits for, and how it ended.
 
-use crate::{
-    AppProgress, BackupStatus, OperationId, OperationParts, Recovery, RehearsalProgress, ServiceId, Step,
-    SystemProgress, Timestamp,
-};
+use crate::{AppProgress, BackupStatus, OperationParts, Recovery, RehearsalProgress, Step, SystemProgress};
+use model::{OperationId, ServiceId, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::fmt;
@@ -72,6 +70,13 @@ impl OperationStatus {
         self.waiting
             .as_ref()
             .is_some_and(|waiting| waiting.operation.is_some())
+    }
+
+    /// Whether a board commits its part by itself, or undoes it; none while the leader still has a step for that board.
+    pub fn commits_alone(&self, board: &str) -> Option<bool> {
+        let mut nodes = self.remaining.iter().filter_map(|step| step.node.as_ref());
+        let is_tracked = !self.state.has_ended() || nodes.any(|node| node.as_str() == board);
+        (!is_tracked).then_some(self.state.is_committed())
     }
 
     /// The current step, unless it has to wait for its turn.
@@ -213,5 +218,28 @@ impl fmt::Display for Phase {
             Self::RollingBack => out.pad("rolling back"),
             _ => out.pad(&format!("{self:?}").to_lowercase()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Action;
+
+    #[test]
+    fn a_board_settles_a_transfer_only_once_the_leader_has_no_step_for_it() {
+        let decide = |state, waiting: &str| {
+            let remaining = vec![Step::on(&waiting.into(), Action::Settle { committed: true })];
+            let status = OperationStatus {
+                state,
+                remaining,
+                ..OperationStatus::default()
+            };
+            status.commits_alone("own")
+        };
+        assert_eq!(decide(OperationState::Running, "other"), None);
+        assert_eq!(decide(OperationState::Done, "own"), None);
+        assert_eq!(decide(OperationState::Done, "other"), Some(true));
+        assert_eq!(decide(OperationState::Failed, "other"), Some(false));
     }
 }

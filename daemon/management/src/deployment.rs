@@ -1,6 +1,6 @@
 //! A version of an app, as a client submits it to the leader.
 
-use crate::{ConfigSpec, SecretSpec, ServiceId, ServiceSpec, Version};
+use model::{ConfigSpec, SecretSpec, ServiceId, ServiceSpec, Version};
 use serde::{Deserialize, Serialize};
 
 /// The changes that make a version of an app. The leader commits all of them, or none.
@@ -65,23 +65,4 @@ pub struct DeploymentRemark {
     pub service: Option<String>,
     /// A phrase for the user.
     pub text: String,
-}
-
-impl ServiceSpec {
-    /// Sets the IDs of its secrets and configs by their names. An unknown name gets an empty ID, which the leader refuses.
-    pub fn resolve_references(
-        &mut self,
-        secret_id: &dyn Fn(&str) -> Option<String>,
-        config_id: &dyn Fn(&str) -> Option<String>,
-    ) {
-        let Some(container) = &mut self.task_template.container_spec else {
-            return;
-        };
-        for used in container.secrets.iter_mut().flatten() {
-            used.secret_id = secret_id(&used.secret_name).unwrap_or_default().into();
-        }
-        for used in container.configs.iter_mut().flatten() {
-            used.config_id = config_id(&used.config_name).unwrap_or_default().into();
-        }
-    }
 }

@@ -1,6 +1,6 @@
 //! Rehearsals: an app is restored beside itself, cut off from everything, has to become healthy, and is removed.
 
-use crate::{BackupPlace, NodeId, OperationId, Timestamp, VolumeBackup, is_id};
+use model::{BackupPlace, NodeId, OperationId, Timestamp, VolumeBackup, is_id};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 

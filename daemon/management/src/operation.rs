@@ -14,16 +14,18 @@ mod rehearsals;
 mod status;
 mod step;
 mod system;
+mod updates;
 
 pub use apps::{MoveApp, OperationParts, ProtectApp, RecoverApp, RemoveApp};
 pub use backups::*;
 pub use disaster_recovery::*;
 pub use rehearsals::*;
 pub use status::*;
-pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer, size_in_words};
+pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer};
 pub use system::*;
+pub use updates::*;
 
-use crate::{Meta, NodeId, OperationId, RestoreApp, ServiceId, UpdateApp};
+use model::{BackupPlace, Meta, NodeId, OperationId, ServiceId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -66,7 +68,7 @@ pub struct Operation {
 
 impl Operation {
     /// An operation that has not begun.
-    pub fn new(id: OperationId, spec: OperationSpec, title: String, now: crate::Timestamp) -> Self {
+    pub fn new(id: OperationId, spec: OperationSpec, title: String, now: model::Timestamp) -> Self {
         Self {
             id,
             meta: Meta::new(now),
@@ -99,7 +101,7 @@ impl Operation {
     }
 
     /// The time from which the current phase's timeouts count. A leader of 04db3721 does not record it.
-    pub fn phase_start(&self) -> crate::Timestamp {
+    pub fn phase_start(&self) -> model::Timestamp {
         self.status.phase_started_at.unwrap_or(self.meta.updated_at)
     }
 
@@ -175,7 +177,7 @@ pub enum OperationSpec {
     /// Installs a new system on all boards.
     UpdateSystem(UpdateSystem),
     /// Copies a disk's files into a volume.
-    Import(crate::Import),
+    Import(Import),
 }
 
 impl OperationSpec {
@@ -247,7 +249,7 @@ pub struct Move {
     pub to: NodeId,
     /// True if that board has the same files in all folders that their users mount.
     pub same_folders: bool,
-    /// The data disk that gets them, or [`crate::CARD`]; absent for the place of new volumes. With it, both boards may be the same.
+    /// The data disk that gets them, or [`model::CARD`]; absent for the place of new volumes. With it, both boards may be the same.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disk: Option<String>,
 }
@@ -287,4 +289,21 @@ pub struct Replicate {
     pub node: NodeId,
     /// The size of the replicated volume, such as `8g`; by default it follows from the files.
     pub size: Option<String>,
+}
+
+/// The copy of a disk's files into a volume of the same board.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Import {
+    /// The board.
+    pub node: NodeId,
+    /// The [`model::ReadablePartition::id`].
+    pub partition: String,
+    /// The folder on the partition whose content is copied.
+    pub from: String,
+    /// The volume.
+    pub volume: String,
+    /// The folder in the volume.
+    pub to: String,
 }

@@ -11,9 +11,10 @@ mod releases;
 
 pub use releases::{ReleasePolicy, is_newer, newer_release};
 
+use crate::RolloutProgress as Progress;
 use model::{
-    Availability, Node, NodeState, Protocol, Reachability, RolloutProgress as Progress, SYSTEM_LABEL,
-    UPDATE_FAILED_LABEL, UPDATE_IMPOSSIBLE_LABEL,
+    Availability, Node, NodeState, Protocol, Reachability, SYSTEM_LABEL, UPDATE_FAILED_LABEL,
+    UPDATE_IMPOSSIBLE_LABEL,
 };
 
 /// A board, as far as an update needs to know it.

@@ -1,16 +1,10 @@
 //! Updates of the boards' systems.
 
-use crate::{NodeId, Protocol, ServiceId, Timestamp};
+use model::{NodeId, Protocol, ServiceId, Timestamp, url_without_secrets};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The engine label that says why a board cannot be updated at all.
-pub const UPDATE_IMPOSSIBLE_LABEL: &str = "bramble.update.impossible";
-/// The engine label that says why a board's last update failed.
-pub const UPDATE_FAILED_LABEL: &str = "bramble.update.failed";
-/// The URL of the latest release's bundle: an engine label from a board's image, and a label of the cluster that overrides it.
-pub const RELEASES_URL: &str = "bramble.releases.url";
 /// The minutes that each step may take on one board, unless a user says otherwise.
 pub const UPDATE_STEP_MINUTES: u64 = 30;
 
@@ -44,13 +38,6 @@ impl BundlePlaces {
     pub fn redact(&mut self) {
         self.url = self.url.as_deref().map(url_without_secrets);
     }
-}
-
-/// A URL without its login and its query.
-pub fn url_without_secrets(url: &str) -> String {
-    let plain = url.split(['?', '#']).next().unwrap_or_default();
-    let (scheme, rest) = plain.split_once("://").unwrap_or(("", plain));
-    format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or_default())
 }
 
 /// A board's part in an update.
@@ -136,17 +123,4 @@ pub struct ReleaseCheck {
     pub at: Timestamp,
     /// The bundle there, whose signature a board has verified; or why there is none.
     pub found: Result<BundleManifest, String>,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_url_is_shown_without_its_login_and_query() {
-        assert_eq!(
-            url_without_secrets("https://me:p/w@nas/b.raucb?token=1"),
-            "https://nas/b.raucb"
-        );
-    }
 }

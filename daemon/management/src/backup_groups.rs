@@ -1,7 +1,7 @@
 //! Sorts a board's volumes into those that are saved at one moment. Pure.
 
-use crate::held::is_anonymous;
-use model::{LocalContainer, LocalState, Save, SavedApp, SnapshotTag, connected_groups, is_of_rehearsal};
+use crate::{Save, SavedApp, is_of_rehearsal};
+use model::{LocalContainer, LocalState, SnapshotTag, connected_groups};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -61,7 +61,7 @@ fn member((name, folder): (String, PathBuf), users: &[User], apps: &[SavedApp]) 
     let apps: Vec<&SavedApp> = apps.iter().filter(is_its).collect();
     let own = mounts
         .iter()
-        .filter(|(user, _)| user.is_standalone && is_anonymous(&name));
+        .filter(|(user, _)| user.is_standalone && model::is_anonymous_name(&name));
     let mounted = own.map(|(user, target)| SnapshotTag::Mounted.with(format!("{}={target}", user.service)));
     Member {
         tags: apps.iter().flat_map(|app| app.tags()).chain(mounted).collect(),
@@ -93,7 +93,7 @@ pub fn groups(
     if !share.volumes.is_empty() {
         groups.retain(|group| group.iter().any(|one| share.volumes.contains(&one.name)));
         for group in &mut groups {
-            group.retain(|one| share.volumes.contains(&one.name) || is_anonymous(&one.name));
+            group.retain(|one| share.volumes.contains(&one.name) || model::is_anonymous_name(&one.name));
         }
     }
     if !only_apps {

@@ -1,9 +1,7 @@
 //! Steps of operations. Every step is idempotent: a new leader asks for the current one again.
 
-use crate::{
-    BackupOutput, BackupStep, Labels, NodeId, OperationId, ReplicatedVolumeSpec, ServiceId, SystemStep,
-    VolumeId,
-};
+use crate::{BackupOutput, BackupStep, SystemStep};
+use model::{Labels, NodeId, OperationId, ReplicatedVolumeSpec, ServiceId, VolumeId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -144,7 +142,7 @@ pub struct StepRequest {
     pub action: Action,
     /// The service's login, for the pull of an app's update. It is not part of the stored step, which every role may read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub registry_auth: Option<crate::Hidden<String>>,
+    pub registry_auth: Option<model::Hidden<String>>,
     /// The repository of a backup step. It is not stored either, and only trusted boards get it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repository: Option<crate::StepRepository>,
@@ -214,15 +212,6 @@ impl Progress {
     pub fn percent(&self) -> Option<u64> {
         let done = self.current.min(self.total);
         done.saturating_mul(100).checked_div(self.total)
-    }
-}
-
-/// Bytes as people read them.
-pub fn size_in_words(bytes: u64) -> String {
-    match bytes {
-        0..1_000_000 => format!("{} kB", bytes.div_ceil(1000)),
-        1_000_000..10_000_000_000 => format!("{} MB", bytes / 1_000_000),
-        _ => format!("{} GB", bytes / 1_000_000_000),
     }
 }
 

@@ -1,7 +1,6 @@
 //! A request as a value, and the macro of the table.
 
-use crate::AccessRole;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use model::{AccessRole, percent_encoded};
 use serde::Serialize;
 use serde_json::Value;
 use std::marker::PhantomData;
@@ -66,16 +65,6 @@ pub(super) fn uri(path: &str, segments: &[&str], query: &[(&str, Option<String>)
     uri
 }
 
-/// Text that is safe as a segment of a path, or as a value in a query.
-pub fn percent_encoded(text: &str) -> String {
-    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
-        .remove(b'-')
-        .remove(b'.')
-        .remove(b'_')
-        .remove(b'~');
-    utf8_percent_encode(text, RESERVED).to_string()
-}
-
 /// The value of a query's parameter.
 pub(super) trait Parameter {
     /// None if the parameter is left out.
@@ -117,7 +106,7 @@ macro_rules! routes {
 
         /// The table's rows.
         pub const ROUTES: &[Route] = &[$(Route {
-            role: crate::AccessRole::$role,
+            role: model::AccessRole::$role,
             method: stringify!($method),
             path: $path,
         }),*];

@@ -1,6 +1,7 @@
 //! Operations on a whole app. Each consists of operations on volumes, its parts, which run one after another.
 
-use crate::{NodeId, OperationId, OperationSpec, ServiceId};
+use crate::OperationSpec;
+use model::{NodeId, OperationId, ServiceId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;

@@ -7,20 +7,22 @@ mod call;
 #[cfg(test)]
 mod openapi;
 
-pub use call::{Call, Route, percent_encoded};
+pub use call::{Call, Route};
 
-use crate::alert::{AlertOptions, AlertPing, AlertStatus, AlertTarget, TestResult};
-use crate::https::{AcmeSettings, HttpsStatus};
-use crate::remote::{NewDevice, RemoteStatus};
-use crate::settings::login::RegistryLogin;
 use crate::{
-    AppStatus, BoardReport, BundleManifest, ClientCredentials, Condition, ContextRequest, DataDisk,
-    Deployment, DeploymentReview, DiscoverySource, DiskAction, DiskList, FileChange, FileListing,
-    FloatingStatus, Grant, HistoryPage, ImageUpdateStatus, KeyStatus, LastKnown, LocalVolume, Operation,
-    OperationId, OperationSpec, RestoreClusterRequest, Secret, SecretSpec, TakeoverStatus, UploadStatus,
-    WifiSettings,
+    AppStatus, BundleManifest, Deployment, DeploymentReview, ImageUpdateStatus, Operation, OperationSpec,
+    RestoreClusterRequest,
 };
 use call::routes;
+use model::alert::{AlertOptions, AlertPing, AlertStatus, AlertTarget, TestResult};
+use model::https::{AcmeSettings, HttpsStatus};
+use model::remote::{NewDevice, RemoteStatus};
+use model::settings::login::RegistryLogin;
+use model::{
+    BoardReport, ClientCredentials, Condition, ContextRequest, DataDisk, DiscoverySource, DiskAction,
+    DiskList, FileChange, FileListing, FileUpload, FloatingStatus, Grant, HistoryPage, KeyStatus, LastKnown,
+    LocalVolume, OperationId, Replace, Secret, SecretSpec, TakeoverStatus, UploadStatus, WifiSettings,
+};
 use serde_json::Value;
 
 routes! {
@@ -204,4 +206,22 @@ routes! {
     Admin GET "/bramble/keys" keys() -> KeyStatus;
     /// Replaces the join key, or with `all` every key. That ends the client's own certificate too.
     Admin POST "/bramble/keys/rotate" rotate_keys(; all: bool) -> KeyStatus;
+}
+
+/// [`write_file`] for an upload.
+pub fn upload_file(node: &str, volume: &str, upload: &FileUpload) -> Call<UploadStatus> {
+    let replace = match upload.replace {
+        Replace::Nothing => None,
+        Replace::Any => Some("any".to_owned()),
+        Replace::Version(time) => Some(time.to_string()),
+    };
+    write_file(
+        node,
+        volume,
+        &upload.path,
+        upload.size,
+        &upload.modified.to_string(),
+        upload.offset,
+        replace.as_deref(),
+    )
 }

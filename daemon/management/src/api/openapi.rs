@@ -1,11 +1,10 @@
 //! Writes the table as an OpenAPI description, and compares that with the manual's.
 
 use super::{ROUTES, details};
-use crate::{AccessRole, ConfigSpec, NetworkSpec, Secret, SecretSpec, ServiceSpec};
+use model::AccessRole;
+use schemars::Schema;
 use schemars::generate::SchemaSettings;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
-use std::borrow::Cow;
 
 /// The parts of a row that only the description needs.
 pub(super) struct Details {
@@ -52,21 +51,6 @@ admin GET /bramble/containers | Between nodes: the standalone containers.
 admin POST /bramble/containers/create | Between nodes: creates a standalone container.
 admin POST /bramble/containers/discard | Between nodes: removes the containers of abandoned attempts.
 admin GET /bramble/images/{name} | Between nodes: the image that the board has under a name.";
-
-/// Docker's own description has the fields of these.
-macro_rules! of_docker {
-    ($($object:ident),*) => {$(
-        impl JsonSchema for $object {
-            fn schema_name() -> Cow<'static, str> {
-                stringify!($object).into()
-            }
-            fn json_schema(_: &mut SchemaGenerator) -> Schema {
-                json_schema!({ "type": "object", "description": concat!("The Docker Engine API's ", stringify!($object), ".") })
-            }
-        }
-    )*};
-}
-of_docker!(ConfigSpec, NetworkSpec, Secret, SecretSpec, ServiceSpec);
 
 fn operation(role: AccessRole, path: &str, details: &Details) -> Value {
     let segments = path
@@ -132,7 +116,7 @@ fn description() -> Value {
         "info": {
             "title": "Bramble's additions to the Docker Engine API",
             "version": env!("CARGO_PKG_VERSION"),
-            "description": "`x-role` is the least role of a route. The file is generated from daemon/model/src/api.",
+            "description": "`x-role` is the least role of a route. The file is generated from daemon/management/src/api.",
         },
         "paths": paths,
         "components": {
@@ -168,6 +152,6 @@ fn the_manual_has_the_description_of_the_table() {
     let written: Value = serde_json::from_str(include_str!("../../../docs/reference/openapi.json")).unwrap();
     assert!(
         written == wanted,
-        "{path} is outdated: run BLESS=1 cargo test -p bramble-model openapi"
+        "{path} is outdated: run BLESS=1 cargo test -p bramble-management openapi"
     );
 }

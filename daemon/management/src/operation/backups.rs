@@ -1,65 +1,12 @@
 //! Backups and restores as operations.
 
-use crate::{Hidden, NodeId, ServiceId, SnapshotTag, VolumeId};
+use model::{BackupPlace, Hidden, NodeId, ServiceId, SnapshotTag, VolumeId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The route of the Engine API at which a board works on a repository. Requests to it carry the repository's key.
 pub const BACKUP_WORK_ROUTE: &str = "/bramble/board/backup";
-
-/// One of the places that get all backups. Each has a repository, a secret and a state of its own.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum BackupPlace {
-    /// The place that restores use by default. Its secret has the schedule of both.
-    #[default]
-    First,
-    /// An additional place.
-    Second,
-}
-
-impl BackupPlace {
-    /// Both, in order.
-    pub const ALL: [Self; 2] = [Self::First, Self::Second];
-
-    /// The name of its secret.
-    pub fn secret(self) -> &'static str {
-        match self {
-            Self::First => "bramble-backup",
-            Self::Second => "bramble-backup-second",
-        }
-    }
-
-    /// The place whose secret has this name.
-    pub fn of_secret(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|place| place.secret() == name)
-    }
-
-    /// True of the first place.
-    pub fn is_first(&self) -> bool {
-        *self == Self::First
-    }
-
-    /// The error for a place that is not set up.
-    pub fn missing(self) -> &'static str {
-        match self {
-            Self::First => {
-                "no backups are set up: run bramble backup init to choose their location and create their key"
-            }
-            Self::Second => "backups have no second place: add one with bramble backup init --second PLACE",
-        }
-    }
-
-    /// Follows the word "backup" in titles and messages.
-    pub fn suffix(self) -> &'static str {
-        match self {
-            Self::First => "",
-            Self::Second => " at the second place",
-        }
-    }
-}
 
 /// A backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,6 @@
 //! The restore of a whole cluster on new boards.
 
-use crate::{Hidden, Labels, NodeId, ServiceId, Timestamp, VolumeBackup};
+use model::{Hidden, Labels, NodeId, ServiceId, Timestamp, VolumeBackup};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;

@@ -1,0 +1,26 @@
+//! What Bramble adds to Swarm's objects for an owner: apps, operations with their steps, and the routes below `/bramble`.
+//!
+//! These types change with most features. `engine`, `network` and `storage` don't import them, and so are not compiled again.
+//!
+//! A user writes every `spec`, through `controlapi`. The leader's plan writes [`Operation::status`], and the rest of an [`App`].
+//!
+//! This crate must not know clocks, sockets or logs.
+#![deny(missing_docs)]
+
+pub mod api;
+mod app;
+pub mod backup_groups;
+mod deployment;
+mod operation;
+pub mod rollout;
+
+pub use app::*;
+pub use deployment::*;
+pub use operation::*;
+
+/// Compiles the JSON code of operations once, as [`model::json`] does for the other objects.
+#[doc(hidden)]
+#[inline(never)]
+pub fn instantiate(text: &[u8]) -> bool {
+    model::json::round_trip::<Operation>(text).is_ok()
+}

@@ -1,0 +1,165 @@
+//! The update of an app's images, and the restore of its data.
+
+use model::{
+    AppSnapshot, AppUpdateMode, AppUpdates, ImageCheck, NodeId, OperationId, ServiceId, Timestamp, Version,
+};
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
+
+/// The update of a service to another digest of its tag.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct UpdateApp {
+    /// The service.
+    pub service: ServiceId,
+    /// The new digest.
+    pub digest: String,
+    /// True if the app's other services get their newer images too. An automatic update takes those that are due.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_whole_app: bool,
+}
+
+/// The return to the data from before a failed update.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct RestoreApp {
+    /// The service.
+    pub service: ServiceId,
+    /// [`model::AppFailure::digest`]: the user's consent is for one failure.
+    pub digest: String,
+    /// [`model::AppFailure::volumes`], or the volumes of the snapshots.
+    pub volumes: Vec<String>,
+    /// The snapshots that a user chose; empty for those of the failed update.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub snapshots: Vec<AppSnapshot>,
+    /// The place that has them.
+    #[serde(default, skip_serializing_if = "model::BackupPlace::is_first")]
+    pub place: model::BackupPlace,
+}
+
+/// How far an [`UpdateApp`] or a [`RestoreApp`] has come.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppProgress {
+    /// As in [`ServiceUpdate`], of the service that the operation names.
+    pub previous_image: String,
+    /// The same.
+    pub spec_version: Option<Version>,
+    /// The same.
+    pub pulled: Vec<NodeId>,
+    /// The app's other services that are updated.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub others: Vec<ServiceUpdate>,
+    /// The snapshots that an update has made, or that a restore has yet to restore.
+    pub snapshots: Vec<AppSnapshot>,
+    /// Set while an update keeps the app stopped, so that all its volumes are saved at one moment.
+    pub stop: Option<AppStop>,
+}
+
+/// One service's share in an update.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct ServiceUpdate {
+    /// The service.
+    pub service: ServiceId,
+    /// Its new digest.
+    pub digest: String,
+    /// Its image at the start.
+    pub previous_image: String,
+    /// The version of its spec that the operation expects. Any other is a user's update.
+    pub spec_version: Option<Version>,
+    /// The boards that were asked to pull the image.
+    pub pulled: Vec<NodeId>,
+}
+
+/// The stop of an app for the last pass of its backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppStop {
+    /// The volumes to which no task may write.
+    pub volumes: Vec<String>,
+    /// Its beginning.
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub since: Timestamp,
+}
+
+impl AppProgress {
+    /// All services of an update, beginning with the service that it names.
+    pub fn services(&self, spec: &UpdateApp) -> Vec<ServiceUpdate> {
+        let first = ServiceUpdate {
+            service: spec.service.clone(),
+            digest: spec.digest.clone(),
+            previous_image: self.previous_image.clone(),
+            spec_version: self.spec_version,
+            pulled: self.pulled.clone(),
+        };
+        std::iter::once(first)
+            .chain(self.others.iter().cloned())
+            .collect()
+    }
+
+    /// The inverse of [`Self::services`].
+    pub fn set_services(&mut self, all: Vec<ServiceUpdate>) {
+        let mut all = all.into_iter();
+        let first = all.next().unwrap_or_default();
+        (self.previous_image, self.spec_version, self.pulled) =
+            (first.previous_image, first.spec_version, first.pulled);
+        self.others = all.collect();
+    }
+}
+
+/// A service with the label, or with a failed update.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct ImageUpdateStatus {
+    /// The service's id.
+    #[serde(rename = "ID")]
+    pub id: ServiceId,
+    /// The service's name.
+    pub name: String,
+    /// Its image.
+    pub image: String,
+    /// The value of its label.
+    pub mode: AppUpdateMode,
+    /// Its state.
+    pub state: ImageUpdateState,
+    /// The reason for the states `waiting`, `blocked` and `skipped`.
+    pub reason: Option<String>,
+    /// The operation of the state `updating`.
+    pub operation: Option<OperationId>,
+    /// The last check under this leader.
+    pub check: Option<ImageCheck>,
+    /// The stored state.
+    pub updates: AppUpdates,
+}
+
+/// The state of a service's updates.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum ImageUpdateState {
+    /// The registry has not answered yet, or is not polled.
+    #[default]
+    Unknown,
+    /// The service has the tag's image.
+    Current,
+    /// There is a newer image, which a user may install.
+    Available,
+    /// There is a newer image, and its update will begin later.
+    Waiting,
+    /// The newer image has been tried.
+    Skipped,
+    /// No update is possible until a user changes something.
+    Blocked,
+    /// An update or a restore is under way.
+    Updating,
+}
