@@ -1,7 +1,7 @@
 //! Conditions of whole apps.
 
 use crate::ClusterView;
-use management::{App, AppStatus, OperationSpec};
+use management::{App, AppStatus};
 use model::{Condition, ConditionKind, Subject, SubjectKind};
 
 pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
