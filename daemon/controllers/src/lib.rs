@@ -67,6 +67,8 @@ pub struct Backend {
     steps: executor::Steps<Self>,
     /// Admits one backup job at a time.
     backup_slot: BackupSlot,
+    /// Admits the hooks of one backup at a time.
+    backup_hooks: Arc<tokio::sync::Mutex<()>>,
     /// The barriers at which this board's backups wait for other boards.
     barriers: backups::Barriers,
     /// Threads that copy volumes: another board that stalls holds up nothing else.
@@ -113,6 +115,7 @@ impl Backend {
             interface: config.interface.clone(),
             steps: executor::Steps::new(backup_slot.clone()),
             backup_slot,
+            backup_hooks: Arc::default(),
             barriers: backups::Barriers::default(),
             transfer_threads: ThreadPool::new("volume transfers", 4),
             volume_requests: Arc::new(Semaphore::new(4)),
@@ -121,7 +124,7 @@ impl Backend {
             blinking: watch::Sender::default(),
         });
         backups::remove_left_copy(&config.node.state_dir).await;
-        backups::resume_left_paused(backend.runtime.clone()).await;
+        backups::resume_left_paused(backend.users_of_volumes()).await;
         let neighbours = Arc::new(ClusterImages(Arc::downgrade(&backend)));
         backend.runtime.images().set_name_store(neighbours.clone());
         backend.runtime.images().set_neighbours(neighbours);

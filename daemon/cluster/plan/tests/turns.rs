@@ -219,3 +219,36 @@ fn a_database_stops_after_its_client_and_starts_before_it() {
         assert!(has_stopped, "{name}");
     }
 }
+
+#[test]
+fn a_backup_that_yields_to_a_move_saves_the_divided_app_at_one_moment() {
+    let home = &mut slow_home();
+    let backup = start(home, &OperationSpec::Backup(Backup::default()));
+    home.pass(25);
+    let (volumes, from, to) = (vec!["photos".to_owned()], node_id(2), node_id(3));
+    home.carry_out(&OperationSpec::Move(Move {
+        volumes,
+        from,
+        to,
+        ..Move::default()
+    }))
+    .unwrap();
+    home.follow(&backup).unwrap();
+    home.carry_out(&home.last_restore().unwrap()).unwrap();
+    home.check_one_moment();
+}
+
+#[test]
+fn an_app_that_was_half_restored_runs_after_the_restore_of_its_cluster() {
+    let home = &mut Home::new(1, Some(2));
+    home.back_up();
+    home.unreadable = Some("photos");
+    home.carry_out(&home.last_restore().unwrap()).unwrap_err();
+    home.carry_out(&OperationSpec::Backup(Backup::default()))
+        .unwrap_err();
+    home.unreadable = None;
+    let id = home.burn_down(["board-1", "board-2"]);
+    home.follow(&id).unwrap();
+    home.until_running();
+    assert!(!home.is_mixed());
+}

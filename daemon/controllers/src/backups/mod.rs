@@ -14,6 +14,7 @@ mod answer;
 mod barriers;
 mod cluster;
 mod disaster_recovery;
+mod hooks;
 mod images;
 mod moment;
 mod on_board;
@@ -26,7 +27,7 @@ mod save;
 
 pub(crate) use barriers::Barriers;
 pub use cluster::remove_left_copy;
-pub use pause::resume_left_paused;
+pub(crate) use pause::resume_left_paused;
 pub(crate) use requests::repository_of;
 
 use super::Backend;

@@ -6,6 +6,7 @@
 //! Boards wait for each other at each `┬`. All writers are paused at the fourth, which is the moment.
 
 use super::barriers::Participant;
+use super::hooks::Hooks;
 use super::pause::Users;
 use super::process::Process;
 use crate::lines::Lines;
@@ -18,9 +19,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
-/// Labels of containers with commands that run in them before and after their volumes are saved.
-const BEFORE: &str = "bramble.backup.pre";
-const AFTER: &str = "bramble.backup.post";
 /// Containers are paused for so long at most: the disk of the backups may be on a board that has just been switched off.
 const MAX_PAUSE: Duration = Duration::from_secs(120);
 /// The time for which paused containers wait for the other boards to pause theirs.
@@ -59,9 +57,13 @@ impl Moment<'_> {
             let _: Standing = self.process.result("", self.lines).await?;
             self.barrier(false).await?;
             self.users.resume_left().await;
-            self.reasons.extend(self.users.run(BEFORE, self.volumes).await);
+            let (hooks, failures) = tokio::select! {
+                begun = Hooks::begin(self.users, self.volumes) => begun,
+                () = self.lines.closed() => return Err("the client disconnected".to_owned()),
+            };
+            self.reasons.extend(failures);
             let read = self.read_changes(&mut pause).await;
-            failed_hooks = self.users.run(AFTER, self.volumes).await;
+            failed_hooks = hooks.end().await;
             self.finish(read?).await
         };
         let saved = Box::pin(saved).await;

@@ -40,13 +40,13 @@ impl Backend {
 
     async fn run_job(&self, request: BackupRequest, lines: Lines) -> Result<(), Error> {
         let repository = self.repository(&request).await?;
+        // After a reboot the step arrives before containerd answers, and before replicated volumes are mounted.
+        let containers = self.runtime.local().containers().await;
+        containers.map_err(|error| Error::Unavailable(error.to_string()))?;
         if request.action == BackupAction::Save {
             let saving = self.saving(request, repository).await?;
             return Box::pin(saving.run(&lines)).await.map_err(Error::Invalid);
         }
-        // After a reboot the step arrives before containerd answers, and before replicated volumes are mounted.
-        let containers = self.runtime.local().containers().await;
-        containers.map_err(|error| Error::Unavailable(error.to_string()))?;
         if let Some(reason) = self.runtime.volumes().mount_obstacle(&request.volume) {
             return Err(Error::Unavailable(reason));
         }

@@ -8,6 +8,7 @@ use model::{LocalContainer, LocalState, container_labels};
 use runtime::Runtime;
 use server::Error;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The label of a container that is not to be paused, if it is `false`.
@@ -25,12 +26,15 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 #[derive(Clone)]
 pub(crate) struct Users {
     runtime: Runtime,
+    /// Locked from the pre hooks of a moment until its post hooks have ended.
+    pub(super) hooks: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Backend {
     pub(crate) fn users_of_volumes(&self) -> Users {
         Users {
             runtime: self.runtime.clone(),
+            hooks: self.backup_hooks.clone(),
         }
     }
 }
@@ -242,8 +246,7 @@ async fn resume(runtime: &Runtime, container: &LocalContainer, pauses: &[u64]) -
 }
 
 /// Resumes, in the background, containers that a previous daemon paused for a backup, once containerd responds.
-pub async fn resume_left_paused(runtime: Runtime) {
-    let users = Users { runtime };
+pub(crate) async fn resume_left_paused(users: Users) {
     let noted = users.paused_for_backup().await;
     if noted.is_empty() {
         return;

@@ -22,6 +22,9 @@ use tokio_util::io::{StreamReader, SyncIoBridge};
 use volumes::move_decisions::{check_name, check_room, copy_again_at_rest, copy_again_in_use};
 use volumes::{Side, VolumeError, Volumes};
 
+/// The most bytes that are copied anew while programs are stopped.
+const MAX_COPY_AT_REST: u64 = 2_000_000_000;
+
 /// The copy of a volume before it is put in place. A restart of the daemon removes its folder.
 pub(super) struct Staged {
     name: String,
@@ -69,6 +72,16 @@ impl Backend {
                 drop(self.settle(&id, &mut Vec::new(), false).await?)
             }
             _ => {}
+        }
+        // Within a board, the files may be in their new place already.
+        if staged.is_empty()
+            && transfer.from != model::NodeId::from(self.node.id())
+            && transfer.bytes > MAX_COPY_AT_REST
+        {
+            return Err(Error::Conflict(format!(
+                "{} has restarted and lost its copy, and copying again would keep the programs stopped: repeat the move",
+                self.node.config.hostname
+            )));
         }
         self.stage(staged, transfer).await?;
         for copies in 1.. {

@@ -1,6 +1,6 @@
 //! The wait for a board that is away: it may be restarting. The operation keeps its step and its claims meanwhile.
 
-use super::{Failure, apps, backups, present, updates};
+use super::{Failure, apps, backups, present, restores, updates};
 use crate::draft::Draft;
 use jiff::SignedDuration;
 use management::{Action, BackupStep, FailureKind, Operation, OperationSpec, Phase, Waiting};
@@ -58,6 +58,14 @@ fn boards_of_rule(draft: &Draft<'_>, operation: &Operation) -> Vec<NodeId> {
         (OperationSpec::RestoreApp(spec), _, None) => {
             boards.extend(updates::restore::homes(draft, operation, spec))
         }
+        (spec @ (OperationSpec::MoveApp(_) | OperationSpec::ProtectApp(_)), ..) if status.parts.is_none() => {
+            let data = crate::apps::data::of(draft, &draft.members_of(spec.app().unwrap_or_default()));
+            boards.extend(
+                data.local
+                    .iter()
+                    .filter_map(|local| Some(local.copy.as_ref()?.node.clone())),
+            );
+        }
         (OperationSpec::Rehearse(_), Phase::Watching, _) => {
             boards.extend(
                 status
@@ -109,6 +117,9 @@ pub(super) fn wait(
     operation: &Operation,
     has_succeeded: Option<bool>,
 ) -> Option<Waiting> {
+    if restores::has_failed_over(draft, operation) {
+        return None;
+    }
     let mut boards = boards_of_rule(draft, operation);
     if has_succeeded != Some(true) {
         boards.extend(boards_of_step(draft, operation));

@@ -49,11 +49,7 @@ pub(super) fn next(
 ) -> Result<Next, Failure> {
     let output = match (operation.status.phase, outcome.transpose()?) {
         (Phase::Pending, _) => return Ok(Next::Phase(Phase::Restoring, Some(step(draft, spec)))),
-        (_, None)
-            if draft
-                .volume_named(&spec.volume)
-                .is_some_and(|volume| volume.writer.as_ref().is_some_and(|writer| *writer != spec.node)) =>
-        {
+        (_, None) if has_failed_over(draft, operation) => {
             return Err(format!(
                 "another board has opened {} meanwhile: repeat the restore",
                 spec.volume
@@ -82,6 +78,18 @@ pub(super) fn next(
         });
     }
     Ok(Next::Finish(settle(operation)))
+}
+
+/// True if the current step restores a replicated volume that another board has opened since.
+pub(super) fn has_failed_over(draft: &Draft<'_>, operation: &Operation) -> bool {
+    let action = operation.status.step.as_ref().map(|step| &step.action);
+    let Some(Action::Backup(BackupStep::Restore { restore, .. })) = action else {
+        return false;
+    };
+    let writer = draft
+        .volume_named(&restore.volume)
+        .and_then(|volume| volume.writer.as_ref());
+    writer.is_some_and(|writer| *writer != restore.node)
 }
 
 /// A restore from a damaged backup takes effect all the same, and ends as incomplete.

@@ -128,17 +128,13 @@ fn may_run(draft: &Draft<'_>, task: &Task) -> bool {
     task.desired_state != TaskState::Ready && !draft.is_stopped(task)
 }
 
-/// True if a service that is to stop has to wait for its dependants. `is_leaving` tells of tasks that stop for a reason of the caller's.
-pub(crate) fn awaits_dependants(
-    draft: &mut Draft<'_>,
-    service: &Service,
-    is_leaving: &dyn Fn(&Task) -> bool,
-) -> bool {
+/// True if a service that is to stop has to wait for its dependants.
+pub(crate) fn awaits_dependants(draft: &mut Draft<'_>, service: &Service) -> bool {
     let (mut waits, mut deadlines) = (false, Vec::new());
     for dependant in dependencies::dependants(draft, service) {
         for task in draft.tasks_of(&dependant.id).filter(|task| may_run(draft, task)) {
             if task.is_wanted() {
-                waits |= is_switched_off(draft, &dependant) || holds(draft, task) || is_leaving(task);
+                waits |= is_switched_off(draft, &dependant) || holds(draft, task);
             } else {
                 let told = draft.stored(&task.id).filter(|stored| !stored.is_wanted());
                 let since = told.map_or(draft.now, |stored| stored.meta.updated_at);

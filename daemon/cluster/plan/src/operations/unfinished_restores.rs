@@ -23,10 +23,10 @@ pub(super) fn mark(draft: &mut Draft<'_>, app: &str, restore: RestoreApp) {
     }
 }
 
-/// Clears the marks all of whose volumes were restored just now, or are gone.
-pub(super) fn clear(draft: &mut Draft<'_>, restored: &[String]) {
+/// Clears the marks all of whose volumes are replaced, or gone.
+pub(super) fn clear(draft: &mut Draft<'_>, replaced: &[String]) {
     let is_settled = |name: &String| {
-        restored.contains(name) || draft.local_volume(name).is_none() && draft.volume_named(name).is_none()
+        replaced.contains(name) || draft.local_volume(name).is_none() && draft.volume_named(name).is_none()
     };
     let is_over = |restore: &RestoreApp| restore.volumes.iter().all(is_settled);
     let apps = draft

@@ -51,7 +51,7 @@ fn fill_slots(draft: &mut Draft<'_>) {
 /// The tasks of a stopped app's service end, and are kept for their logs.
 fn stop(draft: &mut Draft<'_>, service: &Service) {
     let has_tasks = draft.due_tasks_of(&service.id).any(|task| task.is_wanted());
-    if has_tasks && stops::awaits_dependants(draft, service, &|_| false) {
+    if has_tasks && stops::awaits_dependants(draft, service) {
         return;
     }
     for task in draft.due_slots(&service.id).values().flat_map(|slot| &slot.0) {

@@ -10,6 +10,7 @@ use super::room::can_take;
 use super::surplus::{dispensable, has_failed, is_settled, leaves};
 use super::{report, users, wanted_copies};
 use crate::draft::Draft;
+use crate::operations::stops;
 use model::{NodeId, ReplicatedVolume, VolumeCopy};
 
 /// Ends a move that is done, and one whose board can't make the copy, is drained, or stays away.
@@ -19,7 +20,10 @@ pub(super) fn end(draft: &mut Draft<'_>, volume: &mut ReplicatedVolume) {
     };
     let is_there = match &volume.writer {
         Some(writer) => *writer == target,
-        None => volume.closing.is_none() && !users(draft, volume).any(|task| task.is_wanted()),
+        None => {
+            volume.closing.is_none()
+                && !users(draft, volume).any(|task| task.is_wanted() && !stops::holds(draft, task))
+        }
     };
     let is_done = is_there && volume.is_in_step_on(&target) && volume.copies.len() <= wanted_copies(volume);
     let copy = volume.copy_on(&target).cloned();

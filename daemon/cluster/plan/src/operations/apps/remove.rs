@@ -37,7 +37,7 @@ pub(in crate::operations) fn next(
     let members = draft.members_of(&spec.app);
     if members
         .iter()
-        .any(|member| stops::awaits_dependants(draft, member, &|_| false))
+        .any(|member| stops::awaits_dependants(draft, member))
     {
         return Ok(super::enter(operation, Phase::Stopping));
     }

@@ -120,7 +120,8 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Back
         // A volume may have moved to a board that was asked already.
         None => {
             let missed = unattempted(draft, spec, status);
-            if claims::check_volumes(draft, &missed).is_err() {
+            // An update has the volumes' files, for which the holder of the lock may be waiting.
+            if operation.spec.updated_service().is_none() && claims::check_volumes(draft, &missed).is_err() {
                 return Some(wait);
             }
             let on = |node: &NodeId| {
@@ -140,15 +141,21 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Back
     share.apps.retain(|app| apps::boards(draft, app).contains(node));
     for app in &mut share.apps {
         // The step of all its boards has failed, or a volume has moved since.
-        let is_split = status.together.contains(&app.name)
-            || status.asked.contains(node) && app.volumes.iter().any(|name| status.attempted.contains(name));
-        app.is_partial |= is_split && apps::homes(draft, spec, app).contains(node);
+        let homes = apps::homes(draft, spec, app);
+        let has_moved =
+            status.asked.contains(node) || homes.len() > 1 && draft.manager_before(Format::Apps).is_none();
+        let is_split = status.together.contains(&app.name) || has_moved && is_attempted(status, app);
+        app.is_partial |= is_split && homes.contains(node);
     }
     status.asked.push(node.clone());
     Some(Next::Phase(
         Phase::Saving,
         Some(Step::on(node, Action::Backup(BackupStep::Save(share)))),
     ))
+}
+
+fn is_attempted(status: &BackupStatus, app: &SavedApp) -> bool {
+    app.volumes.iter().any(|name| status.attempted.contains(name))
 }
 
 fn can_save(draft: &Draft<'_>, node: &Node) -> bool {
@@ -196,7 +203,7 @@ fn together(
             .filter(|node| can_save(draft, node))
             .collect();
         if boards.len() < 2
-            || !status.asked.is_empty()
+            || group.iter().any(|app| is_attempted(status, app))
             || group.iter().any(|app| status.together.contains(&app.name))
         {
             continue;

@@ -16,7 +16,7 @@ pub use store::{RecoveryInput, prepare_recovery};
 
 use super::apps::{begin_part, enter};
 use super::backups::records;
-use super::{Failure, Next, Outcome, add_note, lost_volumes, present};
+use super::{Failure, Next, Outcome, add_note, lost_volumes, present, unfinished_restores};
 use crate::apps::{self, data::is_gone};
 use crate::constraint_enforcer::can_hold;
 use crate::draft::Draft;
@@ -72,6 +72,13 @@ fn advance(
             );
         }
         recovery.volumes.retain(|volume| !has_survived(draft, volume));
+        // These volumes are lost, and with them any mixture that the saved store knew of.
+        let lost: Vec<String> = recovery
+            .volumes
+            .iter()
+            .map(|volume| volume.name.clone())
+            .collect();
+        unfinished_restores::clear(draft, &lost);
         place(draft, recovery);
     }
     recovery.images.retain(|image| {

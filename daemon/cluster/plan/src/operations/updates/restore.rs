@@ -8,7 +8,7 @@
 use super::{record, siblings};
 use crate::draft::Draft;
 use crate::operations::{
-    Failure, Next, Outcome, absence, add_note, backups, check_managers, opening, present, stops,
+    Failure, Next, Outcome, absence, add_note, backups, check_managers, opening, present, restores, stops,
     unfinished_restores,
 };
 use crate::orchestrator::update::bump_version;
@@ -16,6 +16,7 @@ use jiff::SignedDuration;
 use management::{Action, BackupStep, Operation, Phase, Restore, RestoreApp, Step};
 use model::{AppSnapshot, LocalCopy, NodeId, Service, UpdateState};
 use state::Format;
+use std::collections::BTreeSet;
 
 /// For the tasks to stop, and for a replicated volume to open.
 const TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
@@ -49,7 +50,8 @@ fn offered(draft: &Draft<'_>, spec: &RestoreApp) -> Result<Vec<AppSnapshot>, Str
         spec.snapshots
             .iter()
             .try_for_each(|one| backups::check_snapshot_id(&one.snapshot))?;
-        let is_locked = spec.snapshots.iter().map(|one| &one.volume).eq(&spec.volumes);
+        let named: BTreeSet<&String> = spec.snapshots.iter().map(|one| &one.volume).collect();
+        let is_locked = named == spec.volumes.iter().collect::<BTreeSet<_>>();
         return match is_locked && draft.service(&spec.service).is_some() {
             true => Ok(spec.snapshots.clone()),
             false => Err(
@@ -129,14 +131,8 @@ pub(in crate::operations) fn next(
         return Ok(commit(draft, spec));
     };
     let name = &snapshot.volume;
-    let has_failed_over = operation
-        .status
-        .step
-        .as_ref()
-        .zip(draft.volume_named(name))
-        .is_some_and(|(step, volume)| volume.writer != step.node);
     match (operation.status.step.is_some(), outcome) {
-        _ if has_failed_over => Ok(Next::Phase(Phase::Restoring, None)),
+        _ if restores::has_failed_over(draft, operation) => Ok(Next::Phase(Phase::Restoring, None)),
         (true, None) => Ok(Next::Wait),
         (true, Some(Err(error))) => Err(Failure::new(
             error.kind,

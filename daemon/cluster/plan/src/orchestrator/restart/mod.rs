@@ -60,11 +60,9 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
                     has_successor = true;
                     continue;
                 };
-                let follows = |task: &Task| displaced.followers.contains(&task.id);
-                let is_planned = cause == Cause::VolumeHeld || cause == Cause::VolumeMoves && follows(task);
-                if is_planned
+                if cause == Cause::VolumeHeld
                     && task.status.state == TaskState::Running
-                    && stops::awaits_dependants(draft, &service, &follows)
+                    && stops::awaits_dependants(draft, &service)
                 {
                     has_successor = true;
                     continue;
