@@ -46,7 +46,7 @@ pub struct Home {
     pub jobs: Jobs,
     /// The volumes that were restored since the app last ran, each with [`Snapshot::step`].
     rewound: BTreeMap<String, usize>,
-    /// The complete snapshots that were made of volumes of two moments.
+    /// The app's complete snapshots that were made of volumes of two moments.
     pub saved_mixtures: Vec<String>,
     snapshots: Vec<Snapshot>,
     /// The same, as the repository lists them.
@@ -238,7 +238,7 @@ impl Home {
                     continue;
                 };
                 let incomplete = share.apps.iter().any(|app| app.is_partial);
-                if self.is_mixed() && !incomplete {
+                if self.is_mixed() && !incomplete && !share.apps.is_empty() {
                     self.saved_mixtures.push(id.clone());
                 }
                 self.listing.push(model::Snapshot {

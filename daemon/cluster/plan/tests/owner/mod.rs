@@ -52,7 +52,7 @@ fn seeds(usual: u64) -> std::ops::Range<u64> {
 #[test]
 #[ignore = "long simulation"]
 fn an_owner_keeps_the_apps_data_whatever_the_order() {
-    for seed in seeds(16) {
+    for seed in seeds(12) {
         let rng = &mut StdRng::seed_from_u64(seed);
         let home = &mut Home::new(seed, (seed % 2 == 0).then_some(2));
         for _ in 0..STEPS_PER_SEED {

@@ -28,7 +28,7 @@ pass 10s
 show postgres
   postgres.1 ok on n1: running, is running
 
-# A move outlasts the silence, but not the missed heartbeats.
+# A move outlasts the silence, and then waits ten minutes for the board.
 stall copying
 start move db 1 2
 pass 5s
@@ -39,7 +39,7 @@ show operations
 overdue 1
 pass 5s
 show operations
-  move db from board-1 to board-2: failed (board-1 does not answer)
+  move db from board-1 to board-2: running
 show postgres
   postgres.1 ok on n1: shutdown, is running
   postgres.1 ok on nowhere: running, is pending (volume db is on board-1, which is down. Switch board-1 on. If it is lost: "bramble restore --volume db --board board-2" continues from the last backup, "bramble volume start-empty db" continues without the files)
@@ -50,3 +50,6 @@ show agent
   agent.n1 ok on n1: shutdown, is running
   agent.n2 ok on n2: running, is running
   agent.n3 ok on n3: running, is running
+pass 10m
+show operations
+  move db from board-1 to board-2: failed (board-1 does not answer)

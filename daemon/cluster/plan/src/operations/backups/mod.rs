@@ -22,7 +22,7 @@ use crate::draft::Draft;
 use jiff::SignedDuration;
 use management::{
     Action, Backup, BackupOutput, BackupStatus, BackupStep, FailureKind, Operation, OperationSpec, Phase,
-    Step, is_of_rehearsal,
+    SavedApp, Step, is_of_rehearsal,
 };
 use model::{
     BackupPlace, Contents, LocalCopy, LocalVolume, Node, NodeId, OperationId, ReplicatedVolume, first_names,
@@ -229,6 +229,7 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step:
         .into_iter()
         .for_each(|failure| add_failure(operation, failure));
     let status = operation.status.backup.get_or_insert_default();
+    let all_apps = apps::all_groups(draft).concat();
     for saved in volumes {
         let Some((_, share)) = shares.iter().find(|(node, _)| **node == saved.node) else {
             continue;
@@ -245,11 +246,16 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step:
         if share.twins.contains(name) || !(is_tracked || share.volumes.contains(name)) {
             continue;
         }
+        // A volume that has arrived since the step was chosen was saved without the rest of its app.
+        let is_its_app = |app: &SavedApp| app.volumes.contains(name);
+        if all_apps.iter().any(is_its_app) && !share.apps.iter().any(is_its_app) {
+            continue;
+        }
         // An update may leave out some volumes of an app. The recorded backups of an app have to be of one moment.
         let mut siblings = share
             .apps
             .iter()
-            .filter(|app| app.volumes.contains(name))
+            .filter(|app| is_its_app(app))
             .flat_map(|app| &app.volumes);
         if let Some(app) = unfinished_restores::app_of(draft, name) {
             let failure = format!(

@@ -1,6 +1,6 @@
 //! The steps that save volumes.
 
-use super::{apps, home, is_saved, is_trusted, unattempted, volumes_saved_by};
+use super::{apps, home, is_saved, is_trusted, unattempted, unsaved, volumes_saved_by};
 use crate::draft::Draft;
 use crate::operations::{Next, absence, add_note, claims};
 use management::{
@@ -63,7 +63,7 @@ pub(in crate::operations) fn boards_with(draft: &Draft<'_>, volumes: &[String]) 
         .collect()
 }
 
-/// The boards that a backup needs for volumes that the store knows, or for the repository.
+/// The boards that a backup needs for their volumes, or for the repository.
 pub(in crate::operations) fn needed_boards(draft: &Draft<'_>, spec: &Backup) -> Vec<NodeId> {
     let is_wanted = |name: &String| spec.volumes.is_empty() || spec.volumes.contains(name);
     let trusted = draft.nodes().filter(|node| is_trusted(draft, node));
@@ -73,6 +73,7 @@ pub(in crate::operations) fn needed_boards(draft: &Draft<'_>, spec: &Backup) -> 
             volumes_saved_by(node, draft.local_volumes(), draft.volumes())
                 .iter()
                 .any(is_wanted)
+                || spec.volumes.is_empty() && unsaved::has_data(draft, node)
         })
         .chain(absence::repository_board(draft, spec.place))
         .collect()

@@ -4,7 +4,7 @@ use super::{add_failure, home, is_trusted, unattempted, volumes_saved_by};
 use crate::draft::Draft;
 use crate::operations::{add_note, present};
 use management::{Backup, Operation};
-use model::{Contents, LocalCopy, NodeState, first_names};
+use model::{Contents, LocalCopy, NodeId, NodeState, first_names};
 use std::collections::BTreeSet;
 
 /// Says why volumes were not saved.
@@ -20,25 +20,28 @@ pub(super) fn report(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup
             false => add_note(&mut operation.status, reason),
         }
     }
+    let asked = operation.status.backup.get_or_insert_default().asked.clone();
     for node in draft
         .nodes()
+        .filter(|node| !asked.contains(&node.id))
         .filter(|node| node.status.state == NodeState::Down && !is_named && is_trusted(draft, node))
     {
         let text = format!(
             "{} does not answer: its volumes were not saved",
             draft.node_name(&node.id)
         );
-        // Twins, such as the volumes of a global service, and volumes without a name.
-        let has_tasks = draft.tasks_on(&node.id).any(|task| task.is_standalone());
-        let mut copies = draft
-            .local_volumes()
-            .filter(|volume| !volume.is_folder())
-            .filter_map(|volume| volume.copy_on(&node.id));
-        match has_tasks || copies.any(LocalCopy::has_data) {
+        match has_data(draft, &node.id) {
             true => add_failure(operation, text),
             false => add_note(&mut operation.status, text),
         }
     }
+}
+
+/// True if a backup of everything fails without the board. Twins count, such as the volumes of a global service, and volumes without a name.
+pub(super) fn has_data(draft: &Draft<'_>, node: &NodeId) -> bool {
+    let volumes = draft.local_volumes().filter(|volume| !volume.is_folder());
+    let mut copies = volumes.filter_map(|volume| volume.copy_on(node));
+    draft.tasks_on(node).any(|task| task.is_standalone()) || copies.any(LocalCopy::has_data)
 }
 
 /// Names the workers that were left out as they are not trusted, with their volumes. Returns those volumes.
