@@ -287,7 +287,7 @@ async fn upload(
 ) -> Result<Json<UploadStatus>, Refusal> {
     let engine = page.engine.with_role(page.access.role(request.headers()).await?);
     let query = httpd::query(request.uri());
-    let call = FileUpload::parse(|name| query.text(name))?.call(&node, &volume);
+    let call = management::api::upload_file(&node, &volume, &FileUpload::parse(|name| query.text(name))?);
     Ok(Json(engine.put(call, Upload::stream(request.into_body())).await?))
 }
 

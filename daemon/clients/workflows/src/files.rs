@@ -74,14 +74,12 @@ impl Place {
             replace,
         };
         // A refusal comes before the repository is read.
+        let probe = FileUpload {
+            offset: None,
+            ..upload.clone()
+        };
         api_client
-            .call(
-                FileUpload {
-                    offset: None,
-                    ..upload.clone()
-                }
-                .call(&self.node, &self.volume),
-            )
+            .call(api::upload_file(&self.node, &self.volume, &probe))
             .await?;
         let request = snapshots::read_request(
             &Settings::read(api_client).await?,

@@ -4,7 +4,7 @@ use super::pause::Users;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-const BEFORE: &str = "bramble.backup.pre";
+pub(super) const BEFORE: &str = "bramble.backup.pre";
 const AFTER: &str = "bramble.backup.post";
 
 /// The hooks of one moment. They run in a task of their own, so that a backup can free the board's slot during a long dump: a restore

@@ -6,7 +6,7 @@
 //! Boards wait for each other at each `┬`. All writers are paused at the fourth, which is the moment.
 
 use super::barriers::Participant;
-use super::hooks::Hooks;
+use super::hooks::{BEFORE, Hooks};
 use super::pause::Users;
 use super::process::Process;
 use crate::lines::Lines;

@@ -103,7 +103,7 @@ pub async fn copy_from_leader(backend: Arc<Backend>, mut inputs: Inputs) {
 
 /// Records the failures among the events of the board's containers.
 pub async fn note_containers(backend: Arc<Backend>) {
-    let runtime: Arc<dyn LocalRuntime> = server::Backend::runtime(&*backend);
+    let runtime: Arc<dyn LocalRuntime> = Arc::new(backend.runtime.local());
     let (_, mut events) = runtime.events_since(None);
     let mut failures = ContainerFailures::default();
     while let Some(event) = events.next().await {
