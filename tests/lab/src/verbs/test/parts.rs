@@ -224,7 +224,7 @@ pub const SECOND_TIER: [&Part; 35] = [
     &Part {
         name: "e2e-backups",
         covers: "Backups of busy apps at one moment, rehearsals, servers and second places, crashes during backups, operations that take turns, the day after a fire",
-        minutes: 7,
+        minutes: 10,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/cli/src/backup",
