@@ -4,7 +4,7 @@ use crate::backup::{Settings, snapshots};
 use client::{ApiClient, Upload};
 use management::api;
 use model::errdefs::Error;
-use model::{FileUpload, Node, Replace, Timestamp, Volume};
+use model::{FileUpload, Node, Protocol, Replace, Timestamp, Volume};
 
 /// A volume on the board that has its files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +36,12 @@ impl Place {
         let node = Node::named(nodes, &status.board)
             .filter(|_| !status.board.is_empty())
             .ok_or_else(closed)?;
+        if node.protocol() < Protocol::V3 {
+            return Err(Error::Conflict(format!(
+                "{name} is on {}, whose release can't serve files: update that board",
+                status.board
+            )));
+        }
         Ok(Self {
             node: node.id.to_string(),
             volume: name.rsplit('/').next().unwrap_or(name).to_owned(),
