@@ -24,7 +24,7 @@ impl Backend {
     ) -> Result<T, Error> {
         let place = self.volume_requests.clone().acquire_owned().await;
         let volumes = self.runtime.volumes().clone();
-        // It goes on when whoever asked is gone, and takes its place until then.
+        // The work outlives a cancelled caller, so the permit is held until the work ends.
         let work = move || {
             let done = work(volumes);
             drop(place);
