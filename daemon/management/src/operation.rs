@@ -11,6 +11,7 @@ mod apps;
 mod backups;
 mod disaster_recovery;
 mod rehearsals;
+mod restores;
 mod status;
 mod step;
 mod system;
@@ -20,6 +21,7 @@ pub use apps::{MoveApp, OperationParts, ProtectApp, RecoverApp, RemoveApp};
 pub use backups::*;
 pub use disaster_recovery::*;
 pub use rehearsals::*;
+pub use restores::*;
 pub use status::*;
 pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer};
 pub use system::*;
@@ -178,6 +180,8 @@ pub enum OperationSpec {
     UpdateSystem(UpdateSystem),
     /// Copies a disk's files into a volume.
     Import(Import),
+    /// Restores a file or folder within its volume.
+    PutBack(PutBack),
 }
 
 impl OperationSpec {
@@ -191,6 +195,7 @@ impl OperationSpec {
             Self::RestoreLost(spec) => std::slice::from_ref(&spec.volume),
             Self::RestoreApp(spec) => &spec.volumes,
             Self::Import(spec) => std::slice::from_ref(&spec.volume),
+            Self::PutBack(spec) => std::slice::from_ref(&spec.volume),
             Self::Backup(_)
             | Self::CheckBackups
             | Self::UpdateApp(_)
@@ -211,6 +216,8 @@ impl OperationSpec {
             | Self::Restore(Restore { place, .. })
             | Self::RestoreApp(RestoreApp { place, .. })
             | Self::RestoreLost(RestoreLost { place, .. })
+            | Self::RecoverApp(RecoverApp { place, .. })
+            | Self::PutBack(PutBack { place, .. })
             | Self::Rehearse(Rehearse { place, .. }) => *place,
             _ => BackupPlace::First,
         }

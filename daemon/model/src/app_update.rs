@@ -155,6 +155,12 @@ pub struct AppSnapshot {
     /// The end of the backup.
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub time: Timestamp,
+    /// The name in the snapshot, if the volume was anonymous and has another name now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
+    /// The user of that anonymous volume, if that is a service: it mounts the restored volume there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mounted: Option<crate::MountPoint>,
 }
 
 impl ServiceSpec {

@@ -31,6 +31,8 @@ pub enum SnapshotTag {
     Runs,
     /// `ID=PATH`: the standalone container that has this anonymous volume, by its service's ID.
     Mounted,
+    /// The [`MountPoint`] of an anonymous volume.
+    Anonymous,
     /// Of the cluster: the number of its services and containers.
     Services,
     /// Of an image: its ID.
@@ -48,6 +50,7 @@ impl SnapshotTag {
             Self::Version => "version:",
             Self::Runs => "runs:",
             Self::Mounted => "mounted:",
+            Self::Anonymous => "anonymous:",
             Self::Services => "services:",
             Self::Image => "image:",
         }
@@ -56,6 +59,41 @@ impl SnapshotTag {
     /// The tag with a value.
     pub fn with(self, value: impl std::fmt::Display) -> String {
         format!("{}{value}", self.key())
+    }
+}
+
+/// What identifies an anonymous volume from one container to the next. In a tag it is `MEMBER=TARGET`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct MountPoint {
+    /// The name of the service or standalone container.
+    pub member: String,
+    /// The path in its container.
+    pub target: String,
+}
+
+impl MountPoint {
+    /// Reads the value of a tag.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (member, target) = text.split_once('=')?;
+        Some(Self {
+            member: member.to_owned(),
+            target: target.to_owned(),
+        })
+    }
+
+    /// The name under which a service gets the volume back, as `bramble app deploy` would give it. A new task would not find an anonymous volume again.
+    pub fn volume_name(&self) -> String {
+        let words = self.target.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+        let words = words.filter(|word| !word.is_empty());
+        Vec::from_iter([self.member.as_str()].into_iter().chain(words)).join("-")
+    }
+}
+
+impl std::fmt::Display for MountPoint {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "{}={}", self.member, self.target)
     }
 }
 

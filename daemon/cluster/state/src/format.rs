@@ -28,7 +28,7 @@ pub enum Format {
     Upkeep = 9,
     /// Adds apps, the operations on a whole app or cluster, the second place of backups, and the devices of the VPN.
     Apps = 10,
-    /// Adds incomplete operations, the removal of an app, and an app's unfinished restore.
+    /// Adds incomplete operations, the removal of an app, staged and unfinished restores of apps, and restores of folders.
     Claims = 11,
 }
 
@@ -80,8 +80,14 @@ fn has_replaced_keys(keys: &ClusterKeys) -> bool {
     !keys.replaced_join_keys.is_empty()
 }
 
+fn is_staging(action: &Action) -> bool {
+    matches!(action, Action::Backup(BackupStep::Stage(_)))
+}
+
 fn format_of_operation(operation: &Operation) -> Format {
-    if matches!(operation.spec, OperationSpec::RemoveApp(_))
+    let steps = operation.status.step.iter();
+    if matches!(operation.spec, OperationSpec::RemoveApp(_) | OperationSpec::PutBack(_))
+        || steps.map(|step| &step.action).any(is_staging)
         || operation.status.state == OperationState::Incomplete
     {
         return Format::Claims;

@@ -21,6 +21,7 @@ mod on_board;
 mod on_leader;
 mod pause;
 mod process;
+mod put_back;
 mod requests;
 mod restore;
 mod save;

@@ -70,6 +70,12 @@ impl Board for Backend {
                     .ok_or_else(|| Error::invalid("the step names no repository"))?;
                 Box::pin(self.perform_backup_step(context, &step, &repository)).await
             }
+            Action::Backup(BackupStep::PutBack(spec)) => {
+                let repository = request
+                    .repository
+                    .ok_or_else(|| Error::invalid("the step names no repository"))?;
+                Box::pin(self.put_back(context, &spec, &repository)).await
+            }
             Action::CreateReplicated(..)
             | Action::RemoveReplicated(_)
             | Action::Backup(_)

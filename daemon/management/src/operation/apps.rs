@@ -44,6 +44,9 @@ pub struct RecoverApp {
     pub to: NodeId,
     /// [`crate::AppStatus::recovery_snapshots`]: the user's consent is for these backups.
     pub snapshots: Vec<String>,
+    /// The place that has them.
+    #[serde(skip_serializing_if = "model::BackupPlace::is_first")]
+    pub place: model::BackupPlace,
 }
 
 /// The removal of an app, a stack or a project of `docker compose`.

@@ -1,6 +1,7 @@
-//! Backups and restores as operations.
+//! Backups as operations, and the steps on their repository.
 
-use model::{BackupPlace, Hidden, NodeId, ServiceId, SnapshotTag, VolumeId};
+use crate::{PutBack, Restore, Staging};
+use model::{BackupPlace, Hidden, MountPoint, NodeId, ServiceId, SnapshotTag};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,48 +77,6 @@ pub struct Save {
     pub done: Vec<String>,
 }
 
-/// The replacement of a replicated volume whose copies are all lost by a new one with its backup.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "PascalCase", default)]
-pub struct RestoreLost {
-    /// Its name.
-    pub volume: String,
-    /// Its ID: the user's consent is for this volume.
-    pub lost: VolumeId,
-    /// The snapshot's ID.
-    pub snapshot: String,
-    /// The place that has the snapshot.
-    pub place: BackupPlace,
-    /// The board that fills the new volume; the plan chooses one if it is empty.
-    pub node: NodeId,
-}
-
-/// The restore of a volume.
-#[skip_serializing_none]
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "PascalCase", default)]
-pub struct Restore {
-    /// The snapshot's id.
-    pub snapshot: String,
-    /// The name that the volume has in the snapshot.
-    pub source: String,
-    /// The name that it gets.
-    pub volume: String,
-    /// The board that gets it.
-    pub node: NodeId,
-    /// The board whose copy it stands for; by default that of the primary copy.
-    pub instead_of: Option<NodeId>,
-    /// True if it may take the place of files that exist.
-    pub replace: bool,
-    /// True if it may do so even though the snapshot has lost files.
-    pub partial: bool,
-    /// The place that has the snapshot.
-    #[serde(skip_serializing_if = "BackupPlace::is_first")]
-    pub place: BackupPlace,
-}
-
 /// The repository that a [`BackupStep`] works on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -163,6 +122,10 @@ pub enum BackupStep {
         /// True if the files wait beside the volume until [`crate::Action::Settle`]. Else they take its place at once.
         staged: bool,
     },
+    /// Takes several volumes one pass towards their swap.
+    Stage(Staging),
+    /// Restores a file or folder within its volume.
+    PutBack(PutBack),
 }
 
 /// The result of a [`BackupStep`].
@@ -192,6 +155,8 @@ pub struct SavedVolume {
     pub snapshot: Option<String>,
     /// The size of its files.
     pub bytes: u64,
+    /// The user of an anonymous volume.
+    pub mounted: Option<MountPoint>,
 }
 
 /// How far a backup has come.

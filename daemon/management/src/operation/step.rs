@@ -48,7 +48,9 @@ impl Step {
             | Action::Stop(_)
             | Action::Sync(_)
             | Action::Import(_)
-            | Action::Backup(BackupStep::Restore { .. }) => Action::Settle { committed: false },
+            | Action::Backup(BackupStep::Restore { .. } | BackupStep::Stage(_) | BackupStep::PutBack(_)) => {
+                Action::Settle { committed: false }
+            }
             Action::CreateReplicated(id, _) => Action::RemoveReplicated(id.clone()),
             Action::StartRehearsal => Action::EndRehearsal,
             // Images, snapshots and a written idle slot do no harm.

@@ -37,6 +37,9 @@ pub struct RestoreApp {
     /// The place that has them.
     #[serde(default, skip_serializing_if = "model::BackupPlace::is_first")]
     pub place: model::BackupPlace,
+    /// Newer snapshots of these volumes that are not restored, as they are incomplete. They are kept from then on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub passed_over: Vec<AppSnapshot>,
 }
 
 /// How far an [`UpdateApp`] or a [`RestoreApp`] has come.

@@ -36,6 +36,7 @@ fn boards_of_spec(spec: &OperationSpec) -> Vec<NodeId> {
         OperationSpec::RecoverApp(spec) => vec![spec.to.clone()],
         OperationSpec::Replicate(spec) => vec![spec.node.clone()],
         OperationSpec::Restore(spec) => vec![spec.node.clone()],
+        OperationSpec::PutBack(spec) => vec![spec.node.clone()],
         OperationSpec::RestoreLost(spec) if !spec.node.is_empty() => vec![spec.node.clone()],
         _ => Vec::new(),
     }

@@ -17,6 +17,8 @@ mod lifecycle;
 mod lost_volumes;
 mod moves;
 mod opening;
+mod passed_over;
+mod put_back;
 mod rehearsals;
 mod replicate;
 mod replicated_moves;
@@ -65,6 +67,7 @@ enum Next {
 fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcome>) -> Result<Next, Failure> {
     match operation.spec.clone() {
         OperationSpec::Import(spec) => imports::next(operation, spec, outcome),
+        OperationSpec::PutBack(spec) => put_back::next(draft, operation, spec, outcome),
         OperationSpec::Move(spec) => moves::next(draft, operation, &spec, outcome),
         OperationSpec::MoveReplicated(spec) => replicated_moves::next(draft, operation, &spec, outcome),
         OperationSpec::Replicate(spec) => replicate::next(draft, operation, &spec, outcome),
@@ -114,6 +117,7 @@ fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
             Vec::new()
         }
         OperationSpec::Import(_)
+        | OperationSpec::PutBack(_)
         | OperationSpec::Restore(_)
         | OperationSpec::MoveApp(_)
         | OperationSpec::RecoverApp(_)
@@ -156,6 +160,7 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String>
     claims::check(draft, None, &claims::locks_of_spec(draft, spec)).map_err(Conflict::refusal)?;
     match spec {
         OperationSpec::Import(spec) => imports::check(draft, spec),
+        OperationSpec::PutBack(spec) => put_back::check(draft, spec),
         OperationSpec::Move(spec) => moves::check(draft, spec).map(|()| moves::title(draft, spec)),
         OperationSpec::MoveReplicated(spec) => replicated_moves::check(draft, spec),
         OperationSpec::Replicate(spec) => replicate::check(draft, spec),

@@ -1,0 +1,97 @@
+//! Restores as operations: of volumes, which are staged and then swapped, and of a file or folder within a volume.
+
+use model::{BackupPlace, MountPoint, NodeId, VolumeId};
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
+
+/// The replacement of a replicated volume whose copies are all lost by a new one with its backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct RestoreLost {
+    /// Its name.
+    pub volume: String,
+    /// Its ID: the user's consent is for this volume.
+    pub lost: VolumeId,
+    /// The snapshot's ID.
+    pub snapshot: String,
+    /// The place that has the snapshot.
+    pub place: BackupPlace,
+    /// The board that fills the new volume; the plan chooses one if it is empty.
+    pub node: NodeId,
+}
+
+/// The restore of a volume.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Restore {
+    /// The snapshot's id.
+    pub snapshot: String,
+    /// The name that the volume has in the snapshot.
+    pub source: String,
+    /// The name that it gets.
+    pub volume: String,
+    /// The board that gets it.
+    pub node: NodeId,
+    /// The board whose copy it stands for; by default that of the primary copy.
+    pub instead_of: Option<NodeId>,
+    /// True if it may take the place of files that exist.
+    pub replace: bool,
+    /// True if it may do so even though the snapshot has lost files.
+    pub partial: bool,
+    /// The place that has the snapshot.
+    #[serde(skip_serializing_if = "BackupPlace::is_first")]
+    pub place: BackupPlace,
+    /// Of a service's anonymous volume: the service mounts the restored volume there from now on.
+    pub mounted: Option<MountPoint>,
+}
+
+/// One board's share of the restore of several volumes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase")]
+pub struct Staging {
+    /// The board's volumes.
+    pub volumes: Vec<Restore>,
+    /// How far they are taken.
+    pub pass: StagingPass,
+}
+
+/// A pass over the volumes of a [`Staging`]. Each pass also does what the passes before it have left undone, so any pass can be repeated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum StagingPass {
+    /// Fails if a snapshot is missing, or the files that have changed don't fit. Writes nothing.
+    Measure,
+    /// Writes the files beside the volumes, while programs use those. Unchanged files are shared with the volumes.
+    Fetch,
+    /// Stops the standalone containers that use the volumes, and fetches the shared files that have changed since. Until
+    /// [`crate::Action::Settle`] no container uses the local volumes, also after a power cut.
+    Seal,
+    /// Puts the files of replicated volumes in place. They can't wait for `Settle`, as another board may have opened the volumes by then.
+    Swap,
+}
+
+/// The restore of a file or folder into a volume that stays in use.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct PutBack {
+    /// The snapshot's ID.
+    pub snapshot: String,
+    /// The place that has the snapshot.
+    pub place: BackupPlace,
+    /// The volume.
+    pub volume: String,
+    /// The board that has the volume.
+    pub node: NodeId,
+    /// The path of the file or folder in the volume's snapshot.
+    pub from: String,
+    /// The path that it gets in the volume.
+    pub to: String,
+    /// True if its files replace today's files of the same names. Other files stay in any case.
+    pub replace: bool,
+}
