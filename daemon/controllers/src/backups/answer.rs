@@ -1,9 +1,9 @@
 //! Turns the lines of a board's backup job into the progress and the output of a step.
 
-use backup::{Checked, Forgotten, Restored, Saved};
+use backup::{Checked, Forgotten, Saved, Staged};
 use futures::StreamExt as _;
-use management::{BackupStep, Progress, SavedVolume, StepOutput};
-use model::{NodeId, VOLUMES_PATH, size_in_words};
+use management::{BackupStep, Progress, SavedVolume, StagingPass, StepOutput};
+use model::{MountPoint, NodeId, VOLUMES_PATH, size_in_words};
 use serde::Deserialize;
 use serde_json::Value;
 use server::Error;
@@ -27,6 +27,8 @@ struct Line {
     #[serde(alias = "result")]
     aux: Option<Value>,
     paused_seconds: Option<f64>,
+    /// The user of an anonymous volume.
+    mounted: Option<MountPoint>,
     #[serde(rename = "meeting")]
     barrier: Option<Barrier>,
 }
@@ -73,10 +75,21 @@ impl<'a> Answer<'a> {
                 .map_err(|error| Error::Internal(format!("reading the answer of {}: {error}", self.board)))?;
             match line.barrier {
                 Some(barrier) => return Ok(Some(barrier)),
-                None => self.add(line, report)?,
+                None => {
+                    let (mounted, known) = (line.mounted.clone(), self.output.backup.volumes.len());
+                    self.add(line, report)?;
+                    if let Some(added) = self.output.backup.volumes.get_mut(known) {
+                        added.mounted = mounted;
+                    }
+                }
             }
         }
         Ok(None)
+    }
+
+    /// True once the board has reported on a volume.
+    pub fn has_volumes(&self) -> bool {
+        !self.output.backup.volumes.is_empty()
     }
 
     fn add_volume(&mut self, name: &str, snapshot: Option<String>, bytes: u64) {
@@ -85,6 +98,7 @@ impl<'a> Answer<'a> {
             node: self.node.clone(),
             snapshot,
             bytes,
+            mounted: None,
         });
     }
 
@@ -179,21 +193,21 @@ impl<'a> Answer<'a> {
                     format!("old backups are kept until the next scheduled backup: the repository is in use by {holder}")
                 }));
             }
-            BackupStep::Restore { .. } => {
-                let restored = Restored::deserialize(result)?;
-                notes.extend(
-                    restored
-                        .problems
-                        .iter()
-                        .map(|problem| format!("not set: {problem}")),
-                );
-                notes.extend(
-                    restored
-                        .lost
-                        .iter()
-                        .map(|path| format!("lost, as the backup is damaged: {path}")),
-                );
-                backup.failures = restored.lost;
+            BackupStep::Restore { .. } | BackupStep::PutBack(_) => {
+                let staged = Staged::deserialize(result)?;
+                notes.extend((staged.unchanged > 0).then(|| amounts(id, &staged)));
+                notes.extend(shortfalls(&staged));
+                backup.failures = staged.restored.lost;
+            }
+            BackupStep::Stage(staging) => {
+                let staged = Staged::deserialize(result)?;
+                // The later passes report the same files again.
+                if staging.pass == StagingPass::Fetch {
+                    notes.push(amounts(id, &staged));
+                    notes.extend(shortfalls(&staged).map(|note| format!("{id}: {note}")));
+                }
+                let lost = staged.restored.lost.iter();
+                backup.failures.extend(lost.map(|path| format!("{id}: {path}")));
             }
         }
         Ok(())
@@ -201,7 +215,12 @@ impl<'a> Answer<'a> {
 
     pub fn finish(mut self) -> Result<StepOutput, Error> {
         // A board without volumes says nothing. If one ends early between two volumes, the plan asks for the rest.
-        if !self.has_result && !matches!(self.step, BackupStep::Save(_) | BackupStep::SaveTogether(_)) {
+        // A measurement has no result either.
+        let may_be_silent = matches!(
+            self.step,
+            BackupStep::Save(_) | BackupStep::SaveTogether(_) | BackupStep::Stage(_)
+        );
+        if !self.has_result && !may_be_silent {
             return Err(Error::Unavailable(format!(
                 "the job on {} ended without a result",
                 self.board
@@ -223,4 +242,21 @@ impl<'a> Answer<'a> {
         }
         Ok(self.output)
     }
+}
+
+/// Says where the files of a restored volume came from.
+fn amounts(volume: &str, staged: &Staged) -> String {
+    let (fetched, unchanged) = (size_in_words(staged.fetched), size_in_words(staged.unchanged));
+    let resumed = match staged.resumed {
+        0 => String::new(),
+        bytes => format!(", {} from an interrupted attempt", size_in_words(bytes)),
+    };
+    format!("{volume}: {fetched} fetched, {unchanged} unchanged{resumed}")
+}
+
+/// A note for each property and each file that did not come back.
+fn shortfalls(staged: &Staged) -> impl Iterator<Item = String> {
+    let (problems, lost) = (staged.restored.problems.iter(), staged.restored.lost.iter());
+    let lost = lost.map(|path| format!("lost, as the backup is damaged: {path}"));
+    problems.map(|problem| format!("not set: {problem}")).chain(lost)
 }

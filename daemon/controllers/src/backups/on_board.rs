@@ -1,15 +1,17 @@
-//! Backup steps that a board performs detached: saving its volumes, and restoring a volume.
+//! Backup steps that a board performs detached: saving its volumes, and restoring volumes.
 
 use super::answer::Answer;
-use super::requests;
+use super::restore::{Goal, Wanted};
+use super::{Repository, requests};
 use crate::Backend;
 use crate::lines::Lines;
 use exec::local::ContainerList as _;
 use executor::StepContext;
 use futures::future::join;
 use httpd::body;
-use management::{BackupStep, Progress, StepOutput, StepRepository};
-use model::NodeId;
+use management::{BackupStep, Progress, Staging, StagingPass, StepOutput, StepRepository};
+use model::{NodeId, OperationId};
+use runtime::Held;
 use server::Error;
 use server::backend::backups::{BackupAction, BackupRequest};
 use server::peers::calls::MAX_LINE;
@@ -19,6 +21,7 @@ impl Backend {
     pub(crate) async fn perform_backup_step(
         &self,
         context: &StepContext,
+        held: &mut Vec<Held>,
         step: &BackupStep,
         repository: &StepRepository,
     ) -> Result<StepOutput, Error> {
@@ -31,18 +34,29 @@ impl Backend {
             step,
         );
         let request = requests::for_step(repository, &context.operation, step);
-        let (ended, read) = join(Box::pin(self.run_job(request, lines)), read_all(context, answer)).await;
+        let job = Box::pin(self.run_job(&context.operation, held, step, request, lines));
+        let (ended, read) = join(job, read_all(context, answer)).await;
         // If both have failed, the reader's error is the cause.
         let answer = read?;
         ended?;
         answer.finish()
     }
 
-    async fn run_job(&self, request: BackupRequest, lines: Lines) -> Result<(), Error> {
+    async fn run_job(
+        &self,
+        operation: &OperationId,
+        held: &mut Vec<Held>,
+        step: &BackupStep,
+        request: BackupRequest,
+        lines: Lines,
+    ) -> Result<(), Error> {
         let repository = self.repository(&request).await?;
         // After a reboot the step arrives before containerd answers, and before replicated volumes are mounted.
         let containers = self.runtime.local().containers().await;
         containers.map_err(|error| Error::Unavailable(error.to_string()))?;
+        if let BackupStep::Stage(staging) = step {
+            return Box::pin(self.run_pass(operation, held, staging, repository, &lines)).await;
+        }
         if request.action == BackupAction::Save {
             let saving = self.saving(request, repository).await?;
             return Box::pin(saving.run(&lines)).await.map_err(Error::Invalid);
@@ -50,8 +64,44 @@ impl Backend {
         if let Some(reason) = self.runtime.volumes().mount_obstacle(&request.volume) {
             return Err(Error::Unavailable(reason));
         }
-        let restoring = self.restoring(request, repository).await?;
+        let restoring = self
+            .restoring_for(Some(operation.clone()), request, repository)
+            .await?;
         Box::pin(restoring.run(&lines)).await.map(drop)
+    }
+
+    /// Takes this board's volumes one pass towards their swap. The containers that it stops are added to `held`.
+    async fn run_pass(
+        &self,
+        operation: &OperationId,
+        held: &mut Vec<Held>,
+        staging: &Staging,
+        repository: Repository,
+        lines: &Lines,
+    ) -> Result<(), Error> {
+        let (volumes, pass) = (self.runtime.volumes(), staging.pass);
+        let mut all = staging.volumes.iter();
+        if let Some(reason) = all.find_map(|restore| volumes.mount_obstacle(&restore.volume)) {
+            return Err(Error::Unavailable(reason));
+        }
+        let replicated = volumes.replicated_names();
+        let all = staging.volumes.iter();
+        let wanted = all.filter(|restore| pass != StagingPass::Swap || replicated.contains(&restore.volume));
+        let wanted: Vec<Wanted> = wanted.map(Wanted::of).collect();
+        // Success would let the leader commit a restore that has not happened.
+        if wanted.is_empty() && pass == StagingPass::Swap {
+            return Err(Error::Unavailable(format!(
+                "{} does not know yet that it has the replicated volumes",
+                self.node.config.hostname
+            )));
+        }
+        let restoring = self
+            .begin_restoring(Some(operation.clone()), wanted, Goal::Pass(pass), repository)
+            .await?;
+        if pass >= StagingPass::Seal {
+            self.hold_users(held, &restoring.pending()).await?;
+        }
+        Box::pin(restoring.run(lines)).await.map(drop)
     }
 }
 

@@ -54,7 +54,10 @@ pub(super) fn for_step(
         ..BackupRequest::default()
     };
     match step {
-        BackupStep::SaveTogether(_) | BackupStep::LoadImage(..) => common,
+        BackupStep::SaveTogether(_)
+        | BackupStep::LoadImage(..)
+        | BackupStep::Stage(_)
+        | BackupStep::PutBack(_) => common,
         BackupStep::Save(share) => BackupRequest {
             images: share.volumes.is_empty(),
             ..for_share(common, share)

@@ -1,4 +1,4 @@
-//! The containers whose volumes move: their images, their stop on the old board, and their start on the new one.
+//! The containers whose volumes move or are restored: their images, their stop, and their start on the same board or on a new one.
 
 use crate::Backend;
 use exec::local::ContainerList as _;
@@ -56,7 +56,18 @@ impl Backend {
             .on_disk(move |volumes| volumes.begin_leaving(&id, journal))
             .await?;
         // Again, now that no other one can start.
-        let running = self.running_users(&transfer.volumes).await?;
+        self.hold_users(held, &transfer.volumes).await?;
+        let mut output = StepOutput::default();
+        if let Side::Leaving { stopped, .. } = &journal.side {
+            output.stopped.clone_from(stopped);
+        }
+        self.on_disk(move |volumes| volumes.set_aside(&journal)).await?;
+        Ok(output)
+    }
+
+    /// Stops the containers that use the volumes until [`Self::settle`].
+    pub(crate) async fn hold_users(&self, held: &mut Vec<Held>, volumes: &[String]) -> Result<(), Error> {
+        let running = self.running_users(volumes).await?;
         let local = self.runtime.local();
         let mut failure = None;
         for stopped in join_all(running.iter().map(|container| local.hold(container))).await {
@@ -65,13 +76,7 @@ impl Backend {
                 Err(error) => failure = Some(error),
             }
         }
-        failure.map_or(Ok(()), Err)?;
-        let mut output = StepOutput::default();
-        if let Side::Leaving { stopped, .. } = &journal.side {
-            output.stopped.clone_from(stopped);
-        }
-        self.on_disk(move |volumes| volumes.set_aside(&journal)).await?;
-        Ok(output)
+        failure.map_or(Ok(()), Err)
     }
 
     /// The containers with a process that use one of the volumes. A paused one can't be stopped in good order.
@@ -123,7 +128,13 @@ impl Backend {
                 .await
                 .into_iter()
                 .all(|known| known),
-            _ => !committed,
+            // A restore leaves the volumes on this board. That of replicated volumes has no journal.
+            Some(Journal {
+                side: Side::Restoring { .. },
+                ..
+            })
+            | None => true,
+            Some(_) => !committed,
         };
         let id = id.clone();
         let settled = self.on_disk(move |volumes| {

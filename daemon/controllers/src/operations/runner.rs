@@ -7,7 +7,7 @@ use containers::Cluster as _;
 use executor::{Leader, Reporter, Runner};
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
-use management::{Action, Operation, Step, StepEvent, StepOutput, StepRequest};
+use management::{Action, BackupStep, Operation, Step, StepEvent, StepOutput, StepRequest};
 use manager::Manager;
 use model::{Hidden, Node, OperationId, Protocol};
 use node::loop_inputs::Inputs;
@@ -74,9 +74,11 @@ impl Leader for LocalLeader {
         );
         request.registry_auth = login_for(manager, &operation.id, step);
         if let Action::Backup(work) = &step.action {
+            // The route for backups can't express these.
+            let must_detach = matches!(work, BackupStep::Stage(_) | BackupStep::PutBack(_));
             let is_detached = node
                 .as_ref()
-                .is_some_and(|node| backend.is_me(node) || detaches_backups(node));
+                .is_some_and(|node| must_detach || backend.is_me(node) || detaches_backups(node));
             if !is_detached {
                 return Box::pin(backend.lead_backup_step(
                     node.as_ref(),

@@ -54,7 +54,9 @@ impl Board for Backend {
             Action::Sync(transfer) => self.copy_at_rest(context, &mut kept.staged, &transfer).await,
             Action::Settle { committed } => {
                 self.discard_staged(&mut kept.staged).await;
-                self.settle(&context.operation, &mut kept.held, committed).await
+                let output = self.settle(&context.operation, &mut kept.held, committed).await?;
+                self.discard_staging(&context.operation).await;
+                Ok(output)
             }
             Action::Start(containers) => {
                 context
@@ -64,11 +66,13 @@ impl Board for Backend {
             Action::System(step) => Box::pin(self.perform_system_step(context, step)).await,
             Action::Import(import) => Box::pin(self.import(context, import)).await,
             Action::RemoveVolumes(volumes) => self.remove_volumes(volumes).await,
-            Action::Backup(step @ (BackupStep::Save(_) | BackupStep::Restore { .. })) => {
+            Action::Backup(
+                step @ (BackupStep::Save(_) | BackupStep::Restore { .. } | BackupStep::Stage(_)),
+            ) => {
                 let repository = request
                     .repository
                     .ok_or_else(|| Error::invalid("the step names no repository"))?;
-                Box::pin(self.perform_backup_step(context, &step, &repository)).await
+                Box::pin(self.perform_backup_step(context, &mut kept.held, &step, &repository)).await
             }
             Action::Backup(BackupStep::PutBack(spec)) => {
                 let repository = request
@@ -81,6 +85,7 @@ impl Board for Backend {
             | Action::Backup(_)
             | Action::StartRehearsal
             | Action::EndRehearsal
+            | Action::ReadLog(_)
             | Action::RemoveApp(_)
             | Action::RemoveNodes(_) => Err(Error::Invalid("this step must run on the leader".to_owned())),
         }
@@ -113,11 +118,23 @@ impl Backend {
         self.steps.perform(self.shared()?, request)
     }
 
+    /// Discards what a restore has left. The deletion goes on after the step, as the leader starts the app only then.
+    async fn discard_staging(&self, operation: &OperationId) {
+        let id = operation.clone();
+        if let Err(error) = self.on_disk(move |volumes| volumes.discard_staging(&id)).await {
+            tracing::warn!(%operation, %error, "discarding the files of a restore failed, retrying");
+        }
+        let volumes = self.runtime.volumes().clone();
+        drop(tokio::task::spawn_blocking(move || volumes.empty_trash()));
+    }
+
     /// Settles transfers that no leader tracks any more: the board has left its cluster, or the managers were restored to an earlier state.
     pub(crate) async fn settle_orphans(&self) {
         let journals = self.runtime.volumes().journals();
         let mut open: BTreeSet<OperationId> = journals.keys().cloned().collect();
         open.extend(self.steps.unsettled());
+        let staging = self.on_disk(|volumes| Ok(volumes.staging_operations()));
+        open.extend(staging.await.unwrap_or_default());
         if open.is_empty() {
             return;
         }

@@ -1,4 +1,5 @@
-//! Removes the old files of moved volumes after a day, or when their disk fills up. Also settles moves that no leader settles.
+//! Removes the old files of moved volumes after a day, or when their disk fills up. Also settles moves and restores that no leader
+//! settles, and deletes what restores have discarded.
 
 use crate::Backend;
 use node::loop_inputs::Inputs;
@@ -20,7 +21,10 @@ pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs, shutdown: Cancell
             return;
         }
         let volumes = backend.runtime.volumes().clone();
-        let discarded = tokio::task::spawn_blocking(move || volumes.discard_moved(RETENTION));
+        let discarded = tokio::task::spawn_blocking(move || {
+            volumes.empty_trash();
+            volumes.discard_moved(RETENTION)
+        });
         if let Ok(Err(error)) = discarded.await {
             tracing::warn!(%error, "removing the old files of a moved volume failed");
         }

@@ -13,6 +13,7 @@ use crate::moment::Moment;
 use crate::place::{Place, Way};
 use crate::progress::Report;
 use crate::repository::{create, files, open, open_prepared, prepare};
+use crate::restore::{Reuse, StagedRestore};
 use crate::retention::Retention;
 use crate::save::{Saved, Saving};
 use crate::ssh::Ssh;
@@ -82,7 +83,23 @@ pub enum Work {
         /// True if its file system is that volume's alone: nothing there has to stay free for others.
         #[serde(default)]
         alone: bool,
+        /// With this, the folder may have the files of an earlier attempt, and the result is a [`crate::Staged`].
+        #[serde(default)]
+        staging: Option<Reuse>,
     },
+    /// Writes the file, link or folder at a snapshot's path into an empty folder, under its own name.
+    RestoreEntry {
+        /// The snapshot's id.
+        snapshot: String,
+        /// The path.
+        path: String,
+        /// The folder.
+        folder: PathBuf,
+        /// As in [`Work::Restore`].
+        alone: bool,
+    },
+    /// Finds out whether restores can succeed, without writing anything.
+    Measure(Vec<StagedRestore>),
     /// Writes the content of one file to standard output.
     File {
         /// The snapshot's id.
@@ -97,6 +114,18 @@ pub enum Work {
         /// The folder's path.
         path: String,
     },
+}
+
+impl From<StagedRestore> for Work {
+    fn from(restore: StagedRestore) -> Self {
+        Self::Restore {
+            snapshot: restore.snapshot,
+            path: restore.path,
+            folder: restore.folder,
+            alone: restore.alone,
+            staging: Some(restore.reuse),
+        }
+    }
 }
 
 /// The next call of a [`Moment`].
@@ -249,11 +278,36 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
             path,
             folder,
             alone,
-        } => json!(
-            opened()?
-                .content(snapshot)?
-                .restore(path, folder, *alone, &report)?
-        ),
+            staging,
+        } => {
+            let content = opened()?.content(snapshot)?;
+            match staging.clone() {
+                None => json!(content.restore(path, folder, *alone, &report)?),
+                Some(reuse) => {
+                    let restore = StagedRestore {
+                        snapshot: snapshot.clone(),
+                        path: path.clone(),
+                        folder: folder.clone(),
+                        alone: *alone,
+                        reuse,
+                    };
+                    json!(content.stage(&restore, &report)?)
+                }
+            }
+        }
+        Work::RestoreEntry {
+            snapshot,
+            path,
+            folder,
+            alone,
+        } => {
+            json!(
+                opened()?
+                    .content(snapshot)?
+                    .restore_entry(path, folder, *alone, &report)?
+            )
+        }
+        Work::Measure(restores) => json!(opened()?.measure(restores)?),
         Work::Folder { snapshot, path } => open_with(Report::default())?.content(snapshot)?.folder(path)?,
         Work::File { snapshot, path } => {
             open_with(Report::default())?

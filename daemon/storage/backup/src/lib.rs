@@ -65,7 +65,7 @@ pub use moment::Moment;
 pub use progress::Report;
 pub use prune::Forgotten;
 pub use repository::{Opened, create, open};
-pub use restore::{Content, Restored};
+pub use restore::{Content, Measured, Restored, Reuse, Shortage, Staged, StagedRestore, StagingState};
 pub use retention::Retention;
 pub use save::{Saved, Saving};
 

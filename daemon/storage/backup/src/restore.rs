@@ -1,29 +1,47 @@
-//! Writing what a snapshot has into a new folder: [`steps`] lists what is to be done, some threads read the blobs ahead, and [`writer`]
-//! takes the steps in order.
+//! Writing what a snapshot has into a folder: [`walk`] lists its entries, [`steps`] what is to be done, some threads read the blobs ahead,
+//! and [`writer`] takes the steps in order.
+//!
+//! A staged restore writes beside a folder that programs still use. [`measure`] adds up its room, [`stager`] reuses the files that are
+//! [`local`], and the [`manifest`] tells which of those have changed since.
 //!
 //! `rustic_core` has a restore of its own. It reads 20 files of the repository at a time, more than small boards have memory for, ends
 //! the process if one can't be read, and only logs owners and attributes that can't be set.
 
+mod local;
+mod manifest;
+mod measure;
+mod put_back;
+mod stager;
 mod steps;
+mod walk;
 mod writer;
+
+pub use manifest::StagingState;
+#[cfg(test)]
+pub(crate) use measure::Disk;
+pub use measure::{Measured, Shortage};
 
 use crate::empty_tree::{self, EMPTY_TREE};
 use crate::error::{Error, explain};
+use crate::kind::Kind;
 use crate::lock::Lock;
-use crate::progress::Report;
+use crate::progress::{Counter, Report};
 use crate::repository::Opened;
 use crate::storage::Storage;
 use bytes::Bytes;
 use fsutil::space::Space;
+use manifest::Manifest;
 use pariter::IteratorExt as _;
 use rustic_core::repofile::{BlobType, Node, NodeType, SnapshotFile};
-use rustic_core::{DataId, IndexedFullStatus, Repository, RusticProgress as _};
+use rustic_core::{DataId, IndexedFullStatus, Repository, RusticProgress as _, RusticResult};
 use serde::{Deserialize, Serialize};
+use stager::Stager;
 use std::io::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use steps::{Step, Steps};
-use writer::Writer;
+use steps::{Blob, Step, Steps};
+use walk::Walk;
+use writer::{Writer, writing};
 
 /// The threads that read and decrypt blobs. They are more than the job's processors, as each also waits for the repository.
 const READERS: usize = 4;
@@ -50,6 +68,73 @@ pub struct Restored {
     pub lost: Vec<String>,
 }
 
+/// The files that a restore may reuse.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reuse {
+    /// The folder that the restored one will replace, on the same file system. Its files are only read and linked.
+    pub live: Option<PathBuf>,
+    /// A folder on that file system for the restore's own records and incomplete files.
+    pub scratch: PathBuf,
+}
+
+/// A restore that shares unchanged files with a live folder, and resumes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StagedRestore {
+    /// The snapshot's ID.
+    pub snapshot: String,
+    /// The path in the snapshot.
+    pub path: String,
+    /// The folder that gets what is below that path.
+    pub folder: PathBuf,
+    /// True if nothing on its file system has to stay free for others.
+    pub alone: bool,
+    /// The files to reuse.
+    pub reuse: Reuse,
+}
+
+/// The outcome of a [`StagedRestore`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Staged {
+    /// What fell short.
+    #[serde(flatten)]
+    pub restored: Restored,
+    /// The bytes that came from the repository.
+    pub fetched: u64,
+    /// The bytes that the live folder had.
+    pub unchanged: u64,
+    /// The bytes that an interrupted attempt had staged.
+    pub resumed: u64,
+}
+
+/// The snapshot that a search by its ID has found.
+fn found(
+    storage: &Storage,
+    id: &str,
+    search: RusticResult<Vec<SnapshotFile>>,
+) -> Result<SnapshotFile, Error> {
+    let missing = || {
+        Error::Failed(format!(
+            "there is no snapshot {id}: choose another (see bramble backup ls)"
+        ))
+    };
+    match search {
+        Ok(mut files) => files.pop().ok_or_else(missing),
+        Err(error) => {
+            let failure = storage.failed(&error);
+            let is_listed = |(other, _): &(rustic_core::Id, u32)| other.to_hex().starts_with(id);
+            let is_missing = storage
+                .list(Kind::Snapshot)
+                .is_ok_and(|all| !all.iter().any(is_listed));
+            Err(if is_missing && storage.is_reachable() {
+                missing()
+            } else {
+                failure
+            })
+        }
+    }
+}
+
 impl Opened {
     /// Opens a snapshot by its id.
     ///
@@ -57,8 +142,7 @@ impl Opened {
     /// If there is none, or the repository can't be read.
     pub fn content(self, id: &str) -> Result<Content, Error> {
         let lock = self.lock_for_reading()?;
-        let snapshot = self.checked(self.repository.get_snapshots(&[id]))?.pop();
-        let snapshot = snapshot.ok_or_else(|| Error::Failed(format!("there is no snapshot {id}")))?;
+        let snapshot = found(&self.storage, id, self.repository.get_snapshots(&[id]))?;
         self.patch_index_in_memory()?;
         Ok(Content {
             repository: self.checked(self.reopen()?.to_indexed())?,
@@ -70,6 +154,14 @@ impl Opened {
 }
 
 impl Content {
+    /// Turns to another snapshot, without reading the index again.
+    fn select(&mut self, id: &str) -> Result<(), Error> {
+        if !self.snapshot.id.to_hex().starts_with(id) {
+            self.snapshot = found(&self.storage, id, self.repository.get_snapshots(&[id]))?;
+        }
+        Ok(())
+    }
+
     fn node(&self, path: &str) -> Result<Node, Error> {
         let found = self.repository.node_from_snapshot_and_path(&self.snapshot, path);
         found.map_err(|error| match explain(&error) {
@@ -88,7 +180,7 @@ impl Content {
         let node = self.node(path)?;
         if !node.is_file() {
             return Err(Error::Failed(format!(
-                "{path} is not a regular file: restore the volume under another name (--as), and copy what you need"
+                "{path} is not a regular file: put it back into its volume (bramble files put-back)"
             )));
         }
         self.repository
@@ -96,12 +188,13 @@ impl Content {
             .map_err(|error| self.storage.failed(&error))
     }
 
-    /// The first `Entries` of a folder, with `Name`, `Kind` and `Size`, and the number of the others as `More`.
+    /// The `Kind` of a path. Of a folder also the first `Entries`, with `Name`, `Kind` and `Size`, and the number of the others as `More`.
     ///
     /// # Errors
     /// If the snapshot has no such folder, or it can't be read.
     pub fn folder(&self, path: &str) -> Result<serde_json::Value, Error> {
-        let nodes = self.children(&self.node(path)?)?;
+        let own = self.node(path)?;
+        let nodes = self.children(&own)?;
         let nodes = nodes.ok_or_else(|| Error::Failed(format!("the backup of {path} is damaged")))?;
         let entry = |node: &Node| {
             let kind = match node.node_type {
@@ -112,7 +205,9 @@ impl Content {
             serde_json::json!({ "Name": node.name().to_string_lossy(), "Kind": kind, "Size": node.meta.size })
         };
         let entries: Vec<_> = nodes.iter().take(MAX_LISTED).map(entry).collect();
-        Ok(serde_json::json!({ "More": nodes.len() - entries.len(), "Entries": entries }))
+        Ok(
+            serde_json::json!({ "Kind": entry(&own)["Kind"], "More": nodes.len() - entries.len(), "Entries": entries }),
+        )
     }
 
     /// Writes all that is below a path of the snapshot into an empty folder, except for damaged files. Everything is on its disk when this
@@ -127,37 +222,79 @@ impl Content {
         alone: bool,
         report: &Report,
     ) -> Result<Restored, Error> {
-        let top = self.children(&self.node(path)?)?;
-        let top = top.ok_or_else(|| {
-            Error::Failed(format!(
-                "the backup of {path} is damaged: none of its files can be read"
-            ))
-        })?;
+        let mut steps = Steps::new(Walk::new(self, path, None)?, None);
+        let written = self.write(&mut steps, folder, alone, &self.counter(report))?;
+        Ok(written.restored)
+    }
+
+    /// Makes the staged folder equal to what is below a path of the snapshot, except for damaged files, whatever an earlier attempt has
+    /// left. Everything is on its disk when this returns. Programs may go on changing shared files: see [`StagedRestore::state`].
+    ///
+    /// # Errors
+    /// Those of [`Self::restore`].
+    pub fn stage(&self, restore: &StagedRestore, report: &Report) -> Result<Staged, Error> {
+        let failed = |error: std::io::Error| writing(&restore.folder, &error);
+        let (begun, counter) = (Manifest::begin(restore).map_err(failed)?, self.counter(report));
+        let earlier = begun.changed.is_some().then_some(begun.staged);
+        let walk = Walk::new(self, &restore.path, begun.changed)?;
+        let stager = Stager::new(self, restore, &counter, begun.manifest, earlier).map_err(failed)?;
+        stager
+            .remove_strangers(Path::new(""), walk.remaining())
+            .map_err(failed)?;
+        let mut steps = Steps::new(walk, Some(stager));
+        let written = self.write(&mut steps, &restore.folder, restore.alone, &counter)?;
+        match steps.stager {
+            Some(stager) => stager.finish(written).map_err(failed),
+            None => Ok(written),
+        }
+    }
+
+    fn counter(&self, report: &Report) -> Counter {
+        let (counter, summary) = (report.counter(), self.snapshot.summary.as_ref());
+        counter.set_length(summary.map_or(0, |all| all.total_bytes_processed));
+        counter
+    }
+
+    fn write(
+        &self,
+        steps: &mut Steps<'_>,
+        folder: &Path,
+        alone: bool,
+        counter: &Counter,
+    ) -> Result<Staged, Error> {
         // A file system that only the volume has may have been full when it was saved.
         let shared = Space::of(folder).filter(|_| !alone);
-        let reserve = shared.map_or(0, |space| space.reserve());
-        let counter = report.counter();
-        let summary = self.snapshot.summary.as_ref();
-        counter.set_length(summary.map_or(0, |all| all.total_bytes_processed));
-        let mut writer = Writer::new(folder, reserve, counter)?;
+        let mut writer = Writer::new(folder, shared.map_or(0, |space| space.reserve()), counter)?;
         let (repository, storage) = (&self.repository, &*self.storage);
+        let mut written = Staged::default();
         std::thread::scope(|scope| {
             let read = move |step: Result<Step, Error>| {
                 let step = step?;
-                let data = step
-                    .blob()
-                    .map(|id| read_blob(repository, storage, id))
-                    .transpose()?;
-                Ok::<_, Error>((step, data.flatten()))
+                let data = read_part(repository, storage, &step)?;
+                Ok::<_, Error>((step, data))
             };
-            let mut steps = Steps::new(self, top).parallel_map_scoped_custom(
+            let mut steps = steps.parallel_map_scoped_custom(
                 scope,
                 |map| map.threads(READERS).buffer_size(READ_AHEAD),
                 read,
             );
-            steps.try_for_each(|read| read.and_then(|(step, data)| writer.take(step, data)))
+            steps.try_for_each(|read| {
+                let (step, data) = read?;
+                match &data {
+                    Some((data, Origin::Board)) => written.unchanged += data.len() as u64,
+                    Some((data, Origin::Repository)) => written.fetched += data.len() as u64,
+                    None => {}
+                }
+                writer.take(step, data.map(|(data, _)| data))
+            })
         })?;
-        writer.finish()
+        written.restored = writer.finish()?;
+        Ok(written)
+    }
+
+    /// A part of a file, or `None` if it is lost.
+    fn blob(&self, id: DataId) -> Result<Option<Bytes>, Error> {
+        read_blob(&self.repository, &self.storage, id)
     }
 
     /// The entries of a folder, or `None` if they are lost.
@@ -170,6 +307,31 @@ impl Content {
             Err(_) => self.storage.tolerate().map(|()| None),
         }
     }
+}
+
+/// Where a blob was read.
+enum Origin {
+    Board,
+    Repository,
+}
+
+/// The content of a step, or `None` if it has none or that is lost.
+fn read_part(
+    repository: &Repository<IndexedFullStatus>,
+    storage: &Storage,
+    step: &Step,
+) -> Result<Option<(Bytes, Origin)>, Error> {
+    let Step::Part { blob: Some(blob), .. } = step else {
+        return Ok(None);
+    };
+    let id = match blob {
+        Blob::Remote(id) => *id,
+        Blob::Nearby(extent, files) => match files.iter().find_map(|file| extent.read(file)) {
+            Some(data) => return Ok(Some((data.into(), Origin::Board))),
+            None => extent.id,
+        },
+    };
+    Ok(read_blob(repository, storage, id)?.map(|data| (data, Origin::Repository)))
 }
 
 /// A part of a file, or `None` if it is lost.

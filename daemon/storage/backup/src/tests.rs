@@ -5,6 +5,7 @@ mod damage;
 mod locks;
 mod moments;
 mod sftp;
+mod staging;
 
 use super::*;
 use crate::folder::Folder;
@@ -254,6 +255,25 @@ fn everything_that_a_volume_may_have_comes_back() {
         refused("/volumes/db/_data/none").contains("the snapshot does not contain /volumes/db/_data/none")
     );
     assert!(refused("/volumes/db/_data/empty").contains("is not a regular file"));
+}
+
+#[test]
+fn an_entry_comes_back_with_its_own_metadata() {
+    let board = Board::new();
+    let (data, back) = (board.path("db/_data"), board.path("back"));
+    fill(&data);
+    let saved = board.save();
+    let content = board.open().content(&saved.id).unwrap();
+    fs::create_dir(&back).unwrap();
+    for (name, kind) in [("empty", "folder"), ("link", "other"), ("nothing", "file")] {
+        let path = format!("/volumes/db/_data/{name}");
+        assert_eq!(content.folder(&path).unwrap()["Kind"], kind);
+        let restored = content.restore_entry(&path, &back, false, &Report::default());
+        assert_eq!(restored.unwrap(), Restored::default());
+        let name = Path::new(name);
+        assert_eq!(seen(&back)[name], seen(&data)[name]);
+    }
+    assert_eq!(fs::read(back.join("empty/linked")).unwrap(), b"two\nlines");
 }
 
 /// Does some work with a server of this machine, whose address it gets.

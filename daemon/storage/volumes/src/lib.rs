@@ -4,7 +4,7 @@
 //!  STATE/volumes/NAME/_data          the files
 //!                     volume.json    creation time, labels, options, and whether it was filled
 //!                     leftover.json  the removed task whose anonymous volume it was
-//!  STATE/transfers/OPERATION         the journal of a move that is not settled
+//!  STATE/transfers/OPERATION         the journal of a move or restore that is not settled
 //!  STATE/containers/ID/volumes.json  the volumes that a container uses
 //! ```
 //! For a volume on a data disk, `STATE/volumes/NAME` is a link.
@@ -21,9 +21,10 @@
 //!  Volumes ── create, remove (what users ask for)
 //!          ├─ uses (which containers use which volumes), leftovers (anonymous volumes of removed tasks)
 //!          ├─ restore, transfers, moved (volumes that come, and that go), move_decisions
+//!          ├─ staging (restored files beside a volume in use), staged_restore (those files until the commit)
 //!          ├─ inventory (what the leader knows of them)
 //!          ├─ places (the card, and data disks)
-//!          ├─ files (for users who browse them)
+//!          ├─ files (for users who browse them), put_back (restored folders on their way in)
 //!          ├─ held (names that containers wait for)
 //!          └─ mount (for a container: device, fill)
 //! ```
@@ -40,16 +41,19 @@ mod mount;
 pub mod move_decisions;
 mod moved;
 mod places;
+mod put_back;
 mod remove;
 mod replicated;
 mod restore;
 mod staged_restore;
+mod staging;
 mod transfers;
 mod uses;
 
 pub use create::NewVolume;
 pub use files::VolumeFiles;
 pub use places::prepare_disk;
+pub use staging::StagingArea;
 pub use transfers::{Journal, Side};
 pub use uses::{TASK_FILE, Use, anonymous_id};
 

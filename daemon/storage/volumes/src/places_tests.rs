@@ -202,10 +202,11 @@ fn a_restore_replaces_a_volume_whose_disk_is_missing() {
     write(&board.start(), "db", "lost");
     board.pull();
     let (volumes, id) = (board.start(), OperationId::from("r".repeat(25)));
-    volumes.hold_for_restore(&id, "db").unwrap();
-    volumes
-        .stage_restore(&id, &staged(&volumes, CARD, "saved"), "db", true, "")
-        .unwrap();
+    let area = volumes.staging_area(Some(&id), "db", true).unwrap();
+    area.create().unwrap();
+    std::fs::rename(staged(&volumes, CARD, "saved"), area.files()).unwrap();
+    volumes.hold_for_restore(&id, &["db".to_owned()]).unwrap();
+    volumes.seal_restore(&id, &[area], "").unwrap();
     volumes.settle(&id, true).unwrap();
     board.plug();
     assert_eq!(board.start().link_disks(|_| true).len(), 1);

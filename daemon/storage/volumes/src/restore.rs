@@ -1,5 +1,5 @@
-//! Saving volumes to a backup, and restoring them. A restore writes into a temporary folder that is discarded after a power cut, and
-//! then replaces the volume atomically.
+//! Volumes that are saved, and complete folders that take a volume's place atomically. A volume that is moved here arrives in a temporary
+//! folder, which is discarded after a power cut.
 
 use super::metadata::{self, Metadata};
 use super::remove::{UNFINISHED, discard, failed};
@@ -39,40 +39,16 @@ impl Volumes {
             .collect()
     }
 
-    /// Makes an empty folder for a volume that is to come back: its files go to `_data` there, and its `volume.json` beside them.
-    ///
-    /// # Errors
-    /// [`VolumeError::Invalid`] if there is a volume of this name and it is not to be replaced, or [`VolumeError::Failed`].
-    pub fn begin_restore(&self, name: &str, replace: bool) -> Result<PathBuf, VolumeError> {
-        // Files can only be exchanged within one file system.
-        let is_here = self.find(name).is_some() && !self.is_offline(name);
-        let home = if is_here {
-            self.home(name)
-        } else {
-            self.home_on(None)?
-        };
-        self.begin_in(&home, name, replace)
-    }
-
-    /// The same for a volume that is moved here. `disk`: a data disk or [`model::CARD`]; none for the place of new volumes.
+    /// Makes an empty folder for a volume that is moved here: its files go to `_data` there, and its `volume.json` beside them. `disk`: a
+    /// data disk or [`model::CARD`]; none for the place of new volumes.
     ///
     /// # Errors
     /// [`VolumeError`], also if the board has no such disk.
     pub fn begin_arrival(&self, name: &str, disk: Option<&str>) -> Result<PathBuf, VolumeError> {
-        self.begin_in(&self.home_on(disk)?, name, true)
-    }
-
-    fn begin_in(&self, home: &Path, name: &str, replace: bool) -> Result<PathBuf, VolumeError> {
-        let mount = self.replicated.borrow().get(name).cloned();
-        if !replace && (mount.is_some() || self.find(name).is_some()) {
-            return Err(VolumeError::Invalid(format!(
-                "volume {name} already exists: restore the backup under another name (--as NAME), or in its place (--replace)"
-            )));
-        }
-        let folder = match mount {
-            Some(VolumeMount::Mounted) => self.folder(name).join(UNFINISHED_RESTORE),
-            Some(VolumeMount::Waiting(reason)) => return Err(VolumeError::Failed(reason)),
-            None => {
+        let home = self.home_on(disk)?;
+        let folder = match self.check_target(name, true)? {
+            true => self.folder(name).join(UNFINISHED_RESTORE),
+            false => {
                 let id = anonymous_id("restored", &format!("{:?}", std::time::SystemTime::now()));
                 home.join(format!("{UNFINISHED}{id}"))
             }
@@ -81,6 +57,20 @@ impl Volumes {
         let made = discard(&folder).and_then(|()| std::fs::create_dir(&folder));
         made.map_err(|error| VolumeError::Failed(format!("creating a folder to restore {name}: {error}")))?;
         Ok(folder)
+    }
+
+    /// Refuses a volume that exists and is not to be replaced, or that is not mounted. Returns true if it is replicated.
+    pub(super) fn check_target(&self, name: &str, replace: bool) -> Result<bool, VolumeError> {
+        let mount = self.replicated.borrow().get(name).cloned();
+        if !replace && (mount.is_some() || self.find(name).is_some()) {
+            return Err(VolumeError::Invalid(format!(
+                "volume {name} already exists: restore the backup under another name (--as NAME), or in its place (--replace)"
+            )));
+        }
+        match mount {
+            Some(VolumeMount::Waiting(reason)) => Err(VolumeError::Failed(reason)),
+            mount => Ok(mount.is_some()),
+        }
     }
 
     /// Makes a volume of that folder, or removes the folder. With `replace` it takes the place of the volume that has the name; no running
@@ -104,7 +94,7 @@ impl Volumes {
         failed("a partially restored volume", discard(folder))
     }
 
-    fn put_restored(&self, folder: &Path, name: &str, replace: bool) -> Result<(), VolumeError> {
+    pub(super) fn put_restored(&self, folder: &Path, name: &str, replace: bool) -> Result<(), VolumeError> {
         self.prepare_restored(folder, name)?;
         if self.is_replicated(name) {
             let (place, data) = (self.folder(name), folder.join("_data"));
@@ -216,7 +206,7 @@ fn invalid(name: &str, text: &str) -> VolumeError {
     VolumeError::Invalid(format!("restore {name}: {text}"))
 }
 
-fn broken(name: &str, error: &IoError) -> VolumeError {
+pub(super) fn broken(name: &str, error: &IoError) -> VolumeError {
     VolumeError::Failed(format!("restore {name}: {error}"))
 }
 
@@ -252,7 +242,7 @@ mod tests {
     use model::{Labels, Volume};
 
     fn restored(volumes: &Volumes, content: &str) -> PathBuf {
-        let folder = volumes.begin_restore("db", true).unwrap();
+        let folder = volumes.begin_arrival("db", None).unwrap();
         std::fs::create_dir(folder.join("_data")).unwrap();
         std::fs::write(folder.join("_data/file"), content).unwrap();
         let metadata = Metadata {
@@ -273,7 +263,7 @@ mod tests {
         assert_eq!(volumes.list(), []);
         volumes.finish_restore(&folder, "db", false).unwrap();
         assert_eq!(volumes.list()[0].labels.as_ref().unwrap()["use"], "test");
-        let refused = volumes.begin_restore("db", false).unwrap_err().to_string();
+        let refused = volumes.staging_area(None, "db", false).unwrap_err().to_string();
         assert!(refused.starts_with("volume db already exists"), "{refused}");
         // Made while the other was restored.
         let refused = volumes.finish_restore(&restored(&volumes, "new"), "db", false);
@@ -283,11 +273,11 @@ mod tests {
             .finish_restore(&restored(&volumes, "new"), "db", true)
             .unwrap();
         assert_eq!(content("db"), "new");
-        let empty = volumes.begin_restore("db", true).unwrap();
+        let empty = volumes.begin_arrival("db", None).unwrap();
         assert!(volumes.finish_restore(&empty, "db", true).is_err());
         assert_eq!(content("db"), "new");
         // A power cut in the middle.
-        volumes.begin_restore("db", true).unwrap();
+        volumes.begin_arrival("db", None).unwrap();
         Volumes::open(dir.path(), Default::default());
         assert_eq!(std::fs::read_dir(dir.path().join("volumes")).unwrap().count(), 1);
         assert!(volumes.create(NewVolume::default()).is_ok());
@@ -301,7 +291,7 @@ mod tests {
         let anonymous = volumes.create(NewVolume::default()).unwrap().name;
         let saved = volumes.metadata(&anonymous).unwrap();
         for name in [anonymous.as_str(), "db"] {
-            let folder = volumes.begin_restore(name, true).unwrap();
+            let folder = volumes.begin_arrival(name, None).unwrap();
             std::fs::create_dir(folder.join("_data")).unwrap();
             atomicfile::write_json(&folder.join(metadata::FILE), &saved).unwrap();
             volumes.finish_restore(&folder, name, true).unwrap();
@@ -328,8 +318,8 @@ mod tests {
         std::fs::create_dir_all(mounted.join("_data")).unwrap();
         std::fs::write(mounted.join("_data/file"), "old").unwrap();
         assert_eq!(volumes.with_files(), [("db".to_owned(), mounted.clone())]);
-        assert!(volumes.begin_restore("db", false).is_err());
-        let refused = volumes.begin_restore("other", true).unwrap_err().to_string();
+        assert!(volumes.staging_area(None, "db", false).is_err());
+        let refused = volumes.begin_arrival("other", None).unwrap_err().to_string();
         assert_eq!(refused, "board-2 writes it");
         let folder = restored(&volumes, "new");
         assert!(folder.starts_with(&mounted));
@@ -345,7 +335,7 @@ mod tests {
     fn links_at_the_top_of_arriving_files_do_not_become_a_volume() {
         let (state, beside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let volumes = Volumes::open(state.path(), Default::default());
-        let folder = volumes.begin_restore("db", true).unwrap();
+        let folder = volumes.begin_arrival("db", None).unwrap();
         std::os::unix::fs::symlink(beside.path(), folder.join("_data")).unwrap();
         assert!(volumes.finish_restore(&folder, "db", true).is_err());
         assert!(volumes.list().is_empty() && beside.path().is_dir());

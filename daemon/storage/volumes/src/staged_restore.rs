@@ -1,166 +1,189 @@
-//! Restored files that wait beside their volume until the leader has committed the operation.
+//! Restored files that are sealed: they wait beside their volumes until the leader has committed the operation.
 //!
-//! The journal holds the volume's name from the start of the restore. The staged files survive a power cut, as the store relies on them.
+//! ```text
+//!  hold_for_restore ── seal_restore ── settle: committed, all are swapped in; undone, all are discarded
+//! ```
+//! One journal holds all of the operation's volumes. The sealed files survive a power cut, as the store relies on them. With one volume,
+//! the journal and the folder are those of protocol 3, which a board on trial may return to.
 
-use super::remove::discard;
-use super::{Journal, Side, VolumeError, Volumes, sync};
+use super::restore::broken;
+use super::staging::{StagingArea, inode, key, throw_away};
+use super::{Journal, Side, VolumeError, Volumes};
 use fsutil::data_disks;
 use fsutil::mounts::is_in_container;
 use model::OperationId;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-fn inode(folder: &Path) -> Option<u64> {
-    Some(folder.join("_data").metadata().ok()?.ino())
-}
+impl Journal {
+    /// `inodes`: those of all volumes' sealed files, or none.
+    fn restoring(volumes: Vec<String>, inodes: &[u64], receipt: Option<String>) -> Self {
+        let side = Side::Restoring {
+            staged: inodes.first().copied(),
+            others: inodes.iter().skip(1).copied().collect(),
+            receipt,
+        };
+        Self { volumes, side }
+    }
 
-fn staged_name(id: &OperationId) -> String {
-    format!(".restored-{id}")
-}
+    /// The volumes whose files are sealed, with the inodes of those files.
+    fn sealed(&self) -> Vec<(&str, u64)> {
+        let Side::Restoring { staged, others, .. } = &self.side else {
+            return Vec::new();
+        };
+        let inodes = staged.iter().chain(others).copied();
+        self.volumes.iter().map(String::as_str).zip(inodes).collect()
+    }
 
-fn journal(name: &str, staged: Option<u64>, receipt: Option<String>) -> Journal {
-    Journal {
-        volumes: vec![name.to_owned()],
-        side: Side::Restoring { staged, receipt },
+    /// The name of the folder with a volume's sealed files.
+    fn sealed_name(&self, id: &OperationId, name: &str) -> String {
+        match self.volumes.len() {
+            1 => format!(".restored-{id}"),
+            _ => format!(".restored-{id}-{}", key(name)),
+        }
     }
 }
 
 impl Volumes {
-    /// The folder with an operation's staged files, on whichever disk.
-    fn staged_folder(&self, id: &OperationId) -> PathBuf {
+    /// The folder with a volume's sealed files, on whichever disk. After the swap it has the old files.
+    fn sealed_folder(&self, id: &OperationId, journal: &Journal, name: &str) -> PathBuf {
+        let folder = journal.sealed_name(id, name);
         let found = self
             .homes()
-            .map(|home| home.join(staged_name(id)))
+            .map(|home| home.join(&folder))
             .find(|folder| folder.exists());
-        found.unwrap_or_else(|| self.entry(&staged_name(id)))
+        found.unwrap_or_else(|| self.entry(&folder))
     }
 
-    /// The receipt that [`Self::stage_restore`] was given, while the operation's files wait for [`Self::settle`].
+    /// The receipt that [`Self::seal_restore`] was given, while all of the operation's files wait for [`Self::settle`].
     pub fn staged_receipt(&self, id: &OperationId) -> Option<String> {
-        let Side::Restoring { staged, receipt } = self.journals().remove(id)?.side else {
+        let journal = self.journals().remove(id)?;
+        let Side::Restoring { receipt, .. } = &journal.side else {
             return None;
         };
-        receipt.filter(|_| staged.is_some() && inode(&self.staged_folder(id)) == staged)
+        let waits =
+            |(name, staged): (&str, u64)| inode(&self.sealed_folder(id, &journal, name)) == Some(staged);
+        receipt
+            .clone()
+            .filter(|_| journal.sealed().into_iter().all(waits))
     }
 
-    /// Keeps containers from beginning to use the volume until [`Self::settle`]. Discards files that the operation has staged.
-    ///
-    /// # Errors
-    /// [`VolumeError`] if another operation has the volume.
-    pub fn hold_for_restore(&self, id: &OperationId, name: &str) -> Result<(), VolumeError> {
-        let lock = self.shared.lock.lock();
-        if !self.journals().contains_key(id) {
-            self.check_restorable(name)?;
+    /// Refuses to restore a volume whose name is held, unless this operation holds it.
+    pub(super) fn check_restorable_by(
+        &self,
+        id: Option<&OperationId>,
+        name: &str,
+    ) -> Result<(), VolumeError> {
+        let journal = id.and_then(|id| self.journals().remove(id));
+        match journal.is_some_and(|journal| journal.volumes.iter().any(|held| held == name)) {
+            true => Ok(()),
+            false => self.check_restorable(name),
         }
-        self.write_journal(id, &journal(name, None, None))?;
-        self.hold(id, journal(name, None, None));
-        drop(lock);
-        self.abandon_restore(&self.staged_folder(id))
     }
 
-    /// Keeps the complete folder from [`Self::begin_restore`] until [`Self::settle`], or removes it.
+    /// Keeps containers from beginning to use local volumes until [`Self::settle`]. Discards files that the operation has sealed.
     ///
     /// # Errors
-    /// [`VolumeError`] if it could not take the volume's place, or the operation was undone meanwhile.
-    pub fn stage_restore(
+    /// [`VolumeError`] if another operation has one of the volumes.
+    pub fn hold_for_restore(&self, id: &OperationId, names: &[String]) -> Result<(), VolumeError> {
+        let lock = self.shared.lock.lock();
+        names
+            .iter()
+            .try_for_each(|name| self.check_restorable_by(Some(id), name))?;
+        let (earlier, journal) = (
+            self.journals().remove(id),
+            Journal::restoring(names.to_vec(), &[], None),
+        );
+        if earlier.as_ref() != Some(&journal) {
+            self.write_journal(id, &journal)?;
+            self.hold(id, journal);
+        }
+        drop(lock);
+        earlier.map_or(Ok(()), |earlier| self.discard_sealed(id, &earlier))
+    }
+
+    /// Keeps the complete staged files of all held volumes until [`Self::settle`].
+    ///
+    /// # Errors
+    /// [`VolumeError`] if some could not take their volume's place, or the operation was undone meanwhile.
+    pub fn seal_restore(
         &self,
         id: &OperationId,
-        folder: &Path,
-        name: &str,
-        replace: bool,
+        areas: &[StagingArea],
         receipt: &str,
     ) -> Result<(), VolumeError> {
-        let stage = || {
-            self.prepare_restored(folder, name)?;
-            let _lock = self.shared.lock.lock();
-            self.check_replaceable(name, replace)?;
+        areas
+            .iter()
+            .try_for_each(|area| self.prepare_restored(&area.files(), &area.name))?;
+        let _lock = self.shared.lock.lock();
+        let names: Vec<String> = areas.iter().map(|area| area.name.clone()).collect();
+        let Some(held) = self.journals().remove(id).filter(|held| held.volumes == names) else {
+            let names = names.join(", ");
+            return Err(VolumeError::Invalid(format!(
+                "the restore of {names} was cancelled"
+            )));
+        };
+        for StagingArea { name, replace, .. } in areas {
+            self.check_replaceable(name, *replace)?;
             if is_in_container(&self.data(name)).unwrap_or(false) {
                 return Err(VolumeError::Invalid(format!(
                     "a container that uses {name} has just been started: stop the container, and try again"
                 )));
             }
-            if !self.journals().contains_key(id) {
-                return Err(VolumeError::Invalid(format!(
-                    "the restore of {name} was cancelled"
-                )));
-            }
-            let staged = journal(name, inode(folder), Some(receipt.to_owned()));
-            let moved = std::fs::rename(folder, folder.with_file_name(staged_name(id)));
-            let moved = moved.and_then(|()| folder.parent().map_or(Ok(()), sync));
-            moved.map_err(|error| VolumeError::Failed(format!("restore {name}: {error}")))?;
-            self.write_journal(id, &staged)?;
-            self.hold(id, staged);
-            Ok(())
-        };
-        stage().inspect_err(|_| drop(discard(folder)))
+        }
+        let mut inodes = Vec::new();
+        for area in areas {
+            let moved = area.move_out(&held.sealed_name(id, &area.name));
+            let found = moved.and_then(|folder| inode(&folder).ok_or(std::io::ErrorKind::NotFound.into()));
+            inodes.push(found.map_err(|error| broken(&area.name, &error))?);
+        }
+        let sealed = Journal::restoring(names, &inodes, Some(receipt.to_owned()));
+        self.write_journal(id, &sealed)?;
+        self.hold(id, sealed);
+        Ok(())
     }
 
-    /// Puts the staged files in place, or discards them. `staged`: their inode, which tells after a power cut whether they are in place already.
+    /// Puts all sealed files in place, or none. What is left over is only discarded, so that no container waits for its deletion.
     pub(super) fn settle_restore(
         &self,
         id: &OperationId,
-        name: &str,
-        staged: Option<u64>,
+        journal: &Journal,
         committed: bool,
     ) -> Result<(), VolumeError> {
-        let folder = self.staged_folder(id);
-        let missing = data_disks::all(&self.shared.state).find(|disk| !disk.is_open);
-        if let Some(disk) = missing.filter(|_| {
-            committed && staged.is_some() && !folder.exists() && inode(&self.folder(name)) != staged
-        }) {
-            return Err(VolumeError::Failed(format!(
+        let waits = |name: &str, staged: u64| inode(&self.sealed_folder(id, journal, name)) == Some(staged);
+        let is_swapped =
+            |name: &str, staged: u64| !waits(name, staged) && inode(&self.folder(name)) == Some(staged);
+        // A board that has begun to swap has seen the commit, even if its leader has forgotten the operation since.
+        let sealed = journal.sealed();
+        let committed = committed || sealed.iter().any(|(name, staged)| is_swapped(name, *staged));
+        for (name, staged) in sealed.into_iter().filter(|_| committed) {
+            if waits(name, staged) {
+                let _lock = self.shared.lock.lock();
+                self.swap_in(&self.sealed_folder(id, journal, name), name)?;
+            } else if !is_swapped(name, staged) {
+                self.check_no_disk_is_missing(name)?;
+                tracing::warn!(
+                    volume = name,
+                    "the restored files of a volume are no longer on this board"
+                );
+            }
+        }
+        self.discard_sealed(id, journal)
+    }
+
+    fn check_no_disk_is_missing(&self, name: &str) -> Result<(), VolumeError> {
+        match data_disks::all(&self.shared.state).find(|disk| !disk.is_open) {
+            None => Ok(()),
+            Some(disk) => Err(VolumeError::Failed(format!(
                 "the restored files of {name} may be on {}, which is missing",
                 disk.name
-            )));
+            ))),
         }
-        if committed && staged.is_some() && inode(&folder) == staged {
-            let _lock = self.shared.lock.lock();
-            self.swap_in(&folder, name)?;
-        }
-        self.abandon_restore(&folder)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn stage(volumes: &Volumes, id: &OperationId, content: &str) {
-        let folder = volumes.begin_restore("db", true).unwrap();
-        volumes.hold_for_restore(id, "db").unwrap();
-        std::fs::create_dir(folder.join("_data")).unwrap();
-        std::fs::write(folder.join("_data/file"), content).unwrap();
-        assert_eq!(volumes.staged_receipt(id), None);
-        volumes.stage_restore(id, &folder, "db", true, content).unwrap();
     }
 
-    #[test]
-    fn staged_files_replace_the_volume_only_when_committed_whenever_the_power_is_cut() {
-        let dir = tempfile::tempdir().unwrap();
-        let restart = || Volumes::open(dir.path(), Default::default());
-        let content = || std::fs::read_to_string(restart().data("db").join("file")).ok();
-        let id = OperationId::from("r".repeat(25));
-        for (new, committed, expected) in [
-            ("one", false, None),
-            ("two", true, Some("two")),
-            ("three", false, Some("two")),
-        ] {
-            stage(&restart(), &id, "an attempt that the leader has not heard of");
-            stage(&restart(), &id, new);
-            assert_eq!(restart().staged_receipt(&id).as_deref(), Some(new));
-            assert!(
-                restart().check_not_held("db").is_err() && restart().inventory().volumes.contains_key("db")
-            );
-            restart().settle(&id, committed).unwrap();
-            assert_eq!(content().as_deref(), expected);
-        }
-        // Between the exchange and the removal of the old files.
-        stage(&restart(), &id, "four");
-        restart().swap_in(&restart().staged_folder(&id), "db").unwrap();
-        assert_eq!(restart().staged_receipt(&id), None);
-        restart().settle(&id, true).unwrap();
-        assert_eq!(content().as_deref(), Some("four"));
-        assert_eq!(std::fs::read_dir(dir.path().join("volumes")).unwrap().count(), 1);
-        restart().check_not_held("db").unwrap();
+    fn discard_sealed(&self, id: &OperationId, journal: &Journal) -> Result<(), VolumeError> {
+        let discard = |name: &String| {
+            throw_away(&self.sealed_folder(id, journal, name)).map_err(|error| broken(name, &error))
+        };
+        journal.volumes.iter().try_for_each(discard)
     }
 }

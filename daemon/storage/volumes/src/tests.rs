@@ -124,7 +124,7 @@ fn files_that_a_container_has_got_meanwhile_are_neither_replaced_nor_moved() {
     };
     let mounted = mount_all(&[in_container]).unwrap();
     let is_replaced = || {
-        let folder = volumes.begin_restore(name, true).unwrap();
+        let folder = volumes.begin_arrival(name, None).unwrap();
         std::fs::create_dir(folder.join("_data")).unwrap();
         volumes.finish_restore(&folder, name, true).is_ok()
     };

@@ -43,10 +43,13 @@ pub enum Side {
         /// True once all volumes are in place.
         is_complete: bool,
     },
-    /// It restores the volume from a backup.
+    /// It restores the volumes from a backup.
     Restoring {
-        /// The inode of the restored files' folder, once they are complete.
+        /// The inode of the first volume's restored folder, once the files of all volumes are complete.
         staged: Option<u64>,
+        /// The same for the other volumes.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        others: Vec<u64>,
         /// The caller's description of those files, with which it answers a repeated step.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         receipt: Option<String>,
@@ -169,7 +172,7 @@ impl Volumes {
         found.ok_or_else(|| VolumeError::NotFound(name.to_owned()))
     }
 
-    /// Makes volumes of folders from [`Self::begin_restore`], by their names. `board` is this board's name, for messages.
+    /// Makes volumes of folders from [`Self::begin_arrival`], by their names. `board` is this board's name, for messages.
     ///
     /// # Errors
     /// [`VolumeError`], also if the board has another volume with files by one of these names.
@@ -228,10 +231,7 @@ impl Volumes {
         match (&journal.side, committed) {
             (Side::Leaving { .. }, true) => leaving.confirm()?,
             (Side::Leaving { .. }, false) => leaving.put_back()?,
-            (Side::Restoring { staged, .. }, _) => {
-                let mut names = journal.volumes.iter();
-                names.try_for_each(|name| self.settle_restore(id, name, *staged, committed))?;
-            }
+            (Side::Restoring { .. }, _) => self.settle_restore(id, &journal, committed)?,
             (Side::Arriving { .. }, true) => {}
             (Side::Arriving { .. }, false) => self.set_aside(&journal).and_then(|()| leaving.confirm())?,
         }

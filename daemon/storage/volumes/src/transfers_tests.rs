@@ -33,7 +33,7 @@ fn leaving(state: &Path) -> Journal {
 }
 
 fn install(volumes: &Volumes) -> Result<(), VolumeError> {
-    let folder = volumes.begin_restore("db", true).unwrap();
+    let folder = volumes.begin_arrival("db", None).unwrap();
     std::fs::create_dir(folder.join("_data")).unwrap();
     std::fs::write(folder.join("_data/rows"), "new").unwrap();
     volumes.install(&id(), &[("db".to_owned(), folder)], "pi-2")

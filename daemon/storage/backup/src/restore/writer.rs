@@ -1,7 +1,7 @@
 //! Writes the entries of a snapshot.
 
 use super::Restored;
-use super::steps::Step;
+use super::steps::{Draft, Step};
 use crate::error::Error;
 use crate::metadata;
 use crate::problems::Problems;
@@ -16,21 +16,21 @@ use rustic_core::repofile::Metadata;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// A run of this many zeros becomes a hole in the file.
-const HOLE: usize = 4096;
+pub(super) const HOLE: usize = 4096;
 /// The bytes written between two checks of free space.
 const CHECK_INTERVAL: u64 = 16 << 20;
 /// Lost files that a restore lists by name.
-const MAX_LOST: usize = 200;
+pub(super) const MAX_LOST: usize = 200;
 
 /// The folder of a restore.
 pub(super) struct Writer<'a> {
     root: Root,
     room: Room<'a>,
     writeback: Writeback,
-    counter: Counter,
+    counter: &'a Counter,
     /// The file that has parts left.
     open: Option<OpenFile>,
     problems: Problems,
@@ -39,6 +39,8 @@ pub(super) struct Writer<'a> {
 
 struct OpenFile {
     target: Target,
+    /// Its place until it is complete, if that is not its target.
+    draft: Option<PathBuf>,
     file: File,
     length: u64,
     /// False if a part is lost.
@@ -47,7 +49,7 @@ struct OpenFile {
 
 impl<'a> Writer<'a> {
     /// `reserve`: the bytes of the disk that must stay free.
-    pub fn new(folder: &'a Path, reserve: u64, counter: Counter) -> Result<Self, Error> {
+    pub fn new(folder: &'a Path, reserve: u64, counter: &'a Counter) -> Result<Self, Error> {
         let failed = |error: io::Error| writing(folder, &error);
         Ok(Self {
             root: Root::at(folder).map_err(failed)?,
@@ -67,7 +69,7 @@ impl<'a> Writer<'a> {
                 fs::create_dir(&self.target(&path)?.path).map_err(|error| writing(&path, &error))
             }
             Step::Leave(path, meta) => set(&self.target(&path)?, &meta, false, &self.problems),
-            Step::Lost(name) => {
+            Step::Lost { name, .. } => {
                 self.lost.note(name);
                 Ok(())
             }
@@ -78,8 +80,13 @@ impl<'a> Writer<'a> {
                 set(&target, &node.meta, node.is_symlink(), &self.problems)
             }
             Step::Link { path, first } => self.link(&path, &first),
-            Step::Part { path, blob, last } => {
-                let mut open = self.open.take().map_or_else(|| self.create(&path), Ok)?;
+            Step::Part {
+                path,
+                draft,
+                blob,
+                last,
+            } => {
+                let mut open = self.open.take().map_or_else(|| self.create(&path, draft), Ok)?;
                 open.is_whole &= blob.is_none() || data.is_some();
                 self.append(&mut open, &data.unwrap_or_default())
                     .map_err(|error| writing(&path, &error))?;
@@ -117,17 +124,23 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn create(&self, path: &Path) -> Result<OpenFile, Error> {
-        let target = self.target(path)?;
-        let file = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&target.path);
+    fn create(&self, path: &Path, draft: Option<Draft>) -> Result<OpenFile, Error> {
+        let (target, mut options) = (self.target(path)?, OpenOptions::new());
+        options.write(true).mode(0o600);
+        let length = draft.as_ref().map_or(0, |draft| draft.length);
+        let file = match &draft {
+            // Holes are not written, so nothing may follow the verified bytes.
+            Some(draft) => {
+                let file = options.create(true).truncate(false).open(&draft.path);
+                file.and_then(|file| file.set_len(length).map(|()| file))
+            }
+            None => options.create_new(true).open(&target.path),
+        };
         Ok(OpenFile {
             file: file.map_err(|error| writing(path, &error))?,
             target,
-            length: 0,
+            draft: draft.map(|draft| draft.path),
+            length,
             is_whole: true,
         })
     }
@@ -153,15 +166,18 @@ impl<'a> Writer<'a> {
         let failed = |error: io::Error| writing(&open.target.name, &error);
         if !open.is_whole {
             self.lost.note(open.target.name.display().to_string());
-            return fs::remove_file(&open.target.path).map_err(failed);
+            return fs::remove_file(open.draft.as_ref().unwrap_or(&open.target.path)).map_err(failed);
         }
         // The end may be a hole.
         open.file.set_len(open.length).map_err(failed)?;
+        if let Some(draft) = &open.draft {
+            fs::rename(draft, &open.target.path).map_err(failed)?;
+        }
         set(&open.target, meta, false, &self.problems)
     }
 }
 
-fn writing(place: &Path, error: &dyn std::fmt::Display) -> Error {
+pub(super) fn writing(place: &Path, error: &dyn std::fmt::Display) -> Error {
     Error::Failed(format!("writing {}: {error}", place.display()))
 }
 
