@@ -75,7 +75,7 @@ pub fn with_jobs(board: &Board, command: &[&str]) -> Result<f64> {
     })
 }
 
-fn longest_gap(times: &str) -> f64 {
+pub fn longest_gap(times: &str) -> f64 {
     let times: Vec<f64> = times.lines().filter_map(|line| line.parse().ok()).collect();
     times.windows(2).map(|pair| pair[1] - pair[0]).fold(0.0, f64::max)
 }

@@ -23,6 +23,7 @@ mod nodes;
 mod photos;
 mod plan;
 mod pull;
+mod restore;
 mod routes;
 mod rules;
 mod system;
@@ -42,6 +43,7 @@ Examples:
   cargo lab bench -- --failover                     only the loss of a board
   cargo lab bench -- --backups                      how long a backup pauses a writer, with and without 100,000 files
   cargo lab bench -- --photos                       backups, a restore and a move of 1 GB, beside restic
+  cargo lab bench -- --restore                      the restore of an app with 2 GB of files, of which 20 MB have changed
   cargo lab bench -- --downloads                    images of 900 MB from the LAN, beside ctr
   cargo lab bench -- --network                      what virtual addresses and the mesh cost
   cargo lab bench -- --networks 50x20               50 networks with 20 services each
@@ -102,6 +104,9 @@ struct Arguments {
     /// Measure backups, a restore and a move beside restic instead
     #[arg(long, group = "other")]
     photos: bool,
+    /// Measure the restore of an app whose files have hardly changed instead
+    #[arg(long, group = "other")]
+    restore: bool,
     /// Measure pulls of large images beside ctr instead
     #[arg(long, group = "other")]
     downloads: bool,
@@ -125,6 +130,10 @@ fn main() -> Result<()> {
     } else if arguments.photos {
         on_boards(2, &photos::COLUMNS, |lab, tell| {
             photos::all(lab, arguments.rounds, tell)
+        })
+    } else if arguments.restore {
+        on_boards(1, &restore::COLUMNS, |lab, tell| {
+            restore::all(lab, arguments.rounds, tell)
         })
     } else if arguments.downloads {
         on_boards(1, &downloads::COLUMNS, |lab, tell| {

@@ -71,7 +71,7 @@ pub fn all(lab: &Lab, rounds: usize, mut tell: impl FnMut(usize, &str, String)) 
 }
 
 /// Writes files that don't shrink, a hundred in each folder.
-fn fill(data: &Path, files: usize, size: usize) -> Result<()> {
+pub fn fill(data: &Path, files: usize, size: usize) -> Result<()> {
     for number in 0..files {
         let folder = data.join((number / 100).to_string());
         fs::create_dir_all(&folder)?;
