@@ -4,6 +4,7 @@
 //! writing only after a descriptor without such rights has shown it to be a regular file.
 
 mod listing;
+mod put_back;
 mod uploads;
 
 use crate::root::{Folder, Root};

@@ -30,6 +30,47 @@ pub fn disk_of_path(path: &str) -> Option<&str> {
     names.find(|name| is_disk_name(name))
 }
 
+/// A repository's location on a data disk: `home-2:/var/lib/bramble/disks/disk-3f2a9c1b/backups`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DiskLocation<'a> {
+    /// The board's name.
+    pub board: &'a str,
+    /// The folder in which that board shows its data disks.
+    pub disks_folder: &'a str,
+    /// The disk's name.
+    pub disk: &'a str,
+    /// The path on the disk, from its first slash; empty for the disk's top.
+    pub path: &'a str,
+}
+
+impl<'a> DiskLocation<'a> {
+    /// None for a server, and for any other folder of a board.
+    pub fn parse(location: &'a str) -> Option<Self> {
+        let (board, folder) = location.split_once(':')?;
+        if ["rest", "s3", "sftp"].contains(&board) || !folder.starts_with('/') {
+            return None;
+        }
+        let disk = disk_of_path(folder)?;
+        let (above, path) = folder.split_once(disk)?;
+        Some(Self {
+            board,
+            disks_folder: above.strip_suffix('/')?,
+            disk,
+            path,
+        })
+    }
+}
+
+impl std::fmt::Display for DiskLocation<'_> {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            out,
+            "{}:{}/{}{}",
+            self.board, self.disks_folder, self.disk, self.path
+        )
+    }
+}
+
 /// The disks of all boards.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -252,6 +293,24 @@ impl DiskHealth {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_boards_data_disk_is_a_disk_location() {
+        for path in ["", "/backups"] {
+            let text = format!("home-2:/var/lib/bramble/disks/disk-3f2a9c1b{path}");
+            let location = DiskLocation::parse(&text).unwrap();
+            assert_eq!((location.disk, location.path), ("disk-3f2a9c1b", path));
+            assert_eq!(location.to_string(), text);
+        }
+        for other in [
+            "home-2:/mnt/usb/backups",
+            "sftp:nas:/disks/disk-3f2a9c1b",
+            "sftp://nas//disks/disk-3f2a9c1b",
+            "rest:http://nas/disks/disk-3f2a9c1b",
+        ] {
+            assert_eq!(DiskLocation::parse(other), None, "{other}");
+        }
+    }
 
     #[test]
     fn a_disks_name_is_never_a_path() {

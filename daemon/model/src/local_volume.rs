@@ -256,6 +256,9 @@ pub struct VolumeInventory {
     /// The data disks that are mounted.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub data_disks: BTreeSet<String>,
+    /// The folder in which the board shows its data disks; absent before protocol 4.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disks_folder: Option<String>,
     /// The volumes by name.
     pub volumes: BTreeMap<String, InventoryEntry>,
 }

@@ -182,6 +182,10 @@ fn warning(disk: &DataDisk, code: &str) -> String {
         true => text += "It looks blank.\n",
         false => text += &format!("This will be lost:\n  {}\n", disk.contents.join("\n  ")),
     }
+    if disk.has_backups {
+        text +=
+            "It has backups, which may be the only ones. To restore from them, see bramble restore --help.\n";
+    }
     if disk.state == DiskState::OtherCluster {
         text += "It has the volumes of another cluster. To keep them, run this command with --adopt.\n";
     }
@@ -193,7 +197,11 @@ fn show(all: &DiskList) -> String {
         let or_dash = |text: &str| if text.is_empty() { "-" } else { text }.to_owned();
         let content = match disk.state {
             DiskState::Failed | DiskState::Busy => disk.message.clone(),
-            _ if disk.path.is_some() => disk.volumes.join(", "),
+            _ if disk.path.is_some() => {
+                let backups = disk.has_backups.then_some("backups");
+                let volumes = disk.volumes.iter().map(String::as_str);
+                Vec::from_iter(backups.into_iter().chain(volumes)).join(", ")
+            }
             DiskState::Unused if disk.contents.is_empty() => "blank".to_owned(),
             _ => disk.contents.join("; "),
         };

@@ -6,8 +6,8 @@ use crate::usage;
 use axum::http::Method;
 use bytes::Bytes;
 use client::ApiClient;
-use model::AccessRole;
 use model::errdefs::Error;
+use model::{AccessRole, BackupPlace};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,10 +43,10 @@ pub(crate) enum Query {
     Removed,
     /// The key of the backups.
     BackupSheet,
-    /// All snapshots. The text names the operation that ended last, after which there may be new ones.
-    Snapshots(String),
-    /// A folder of a snapshot: the snapshot's ID, its volume, and the path.
-    Folder(String, String, String),
+    /// All snapshots of a place. The text names the operation that ended last, after which there may be new ones.
+    Snapshots(BackupPlace, String),
+    /// A folder of a snapshot, or null: the snapshot's place and ID, its volume, and the path.
+    Folder(BackupPlace, String, String, String),
     /// The text of the file at a path of the Engine API, or null. The time of its last change keeps an older text from being shown.
     Text(String, model::Timestamp),
 }
@@ -61,7 +61,7 @@ impl Query {
             Self::Api(_) | Self::BackupSheet => 3,
             Self::Usage | Self::Versions(_) => 10,
             Self::Slow(_) | Self::Removed => 60,
-            Self::Snapshots(_) | Self::Folder(..) | Self::Text(..) => 900,
+            Self::Snapshots(..) | Self::Folder(..) | Self::Text(..) => 900,
         })
     }
 
@@ -171,16 +171,16 @@ impl Lookups {
             }
             Query::Usage => serde_json::to_vec(&usage::measure(&engine, state).await),
             Query::Versions(app) => serde_json::to_vec(&apps::versions(&engine, app).await?),
-            Query::Snapshots(_) => {
-                let settings = Settings::read(&engine).await.map_err(of_workflow)?;
+            Query::Snapshots(place, _) => {
+                let settings = Settings::of(&engine, *place).await.map_err(of_workflow)?;
                 let listing = snapshots::list(&engine, &settings).await;
                 serde_json::to_vec(&listing.map_err(of_workflow)?.snapshots)
             }
-            Query::Folder(snapshot, volume, path) => serde_json::to_vec(
-                &snapshots::folder(&engine, (snapshot, volume), path)
-                    .await
-                    .map_err(of_workflow)?,
-            ),
+            Query::Folder(place, snapshot, volume, path) => {
+                let settings = Settings::of(&engine, *place).await.map_err(of_workflow)?;
+                let listing = snapshots::folder(&engine, &settings, (snapshot, volume), path).await;
+                serde_json::to_vec(&listing.map_err(of_workflow)?)
+            }
             Query::BackupSheet => serde_json::to_vec(
                 &workflows::backup::sheet::read(&engine)
                     .await

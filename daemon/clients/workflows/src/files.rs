@@ -1,10 +1,8 @@
-//! Finds the board that has a volume's files, and puts a file back from a backup.
+//! Finds the board that has a volume's files.
 
-use crate::backup::{Settings, snapshots};
-use client::{ApiClient, Upload};
-use management::api;
+use client::ApiClient;
 use model::errdefs::Error;
-use model::{FileUpload, Node, Protocol, Replace, Timestamp, Volume};
+use model::{Node, Protocol, Volume};
 
 /// A volume on the board that has its files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,45 +57,6 @@ impl Place {
             .map_err(Error::Invalid)?;
         let volume = api_client.get(&format!("/volumes/{name}")).await?;
         Self::of(&volume, &api_client.get::<Vec<Node>>("/nodes").await?)
-    }
-
-    /// Copies a file from a snapshot of the volume to its old path. The volume's apps keep running.
-    ///
-    /// # Errors
-    /// If the snapshot lacks the file, or the path has a file that may not be replaced.
-    pub async fn put_back(
-        &self,
-        api_client: &ApiClient,
-        snapshot: &str,
-        path: &str,
-        replace: Replace,
-    ) -> anyhow::Result<()> {
-        let upload = FileUpload {
-            path: path.to_owned(),
-            size: None,
-            modified: Timestamp::now(),
-            offset: Some(0),
-            replace,
-        };
-        // A refusal comes before the repository is read.
-        let probe = FileUpload {
-            offset: None,
-            ..upload.clone()
-        };
-        api_client
-            .call(api::upload_file(&self.node, &self.volume, &probe))
-            .await?;
-        let request = snapshots::read_request(
-            &Settings::read(api_client).await?,
-            "file",
-            (snapshot, &self.volume),
-            path,
-        );
-        let content = Upload::stream(api_client.open(api::backup_work(&request)).await?);
-        api_client
-            .put(api::upload_file(&self.node, &self.volume, &upload), content)
-            .await?;
-        Ok(())
     }
 }
 

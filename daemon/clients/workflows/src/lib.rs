@@ -8,6 +8,7 @@ pub mod backup;
 pub mod context;
 pub mod device;
 pub mod files;
+pub mod put_back;
 pub mod shutdown;
 pub mod update;
 pub mod volume;

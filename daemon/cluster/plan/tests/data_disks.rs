@@ -3,7 +3,8 @@
 use crate::simulated::disks::DATA_DISK;
 use crate::simulated::{SimulatedCluster, node_id, spec};
 use jiff::SignedDuration;
-use model::{NodeId, NodeState, TaskState, TrustedWorkers};
+use model::settings::backup::{REPOSITORY, secret};
+use model::{BackupPlace, NodeId, NodeState, TaskState, TrustedWorkers};
 use state::Transaction;
 
 /// Three boards. Returns the number of the one that runs `db` and has its disk.
@@ -119,4 +120,44 @@ fn a_worker_that_is_not_trusted_attracts_no_service_by_naming_its_disk() {
     let rows = pull(&mut simulated, home);
     plug(&mut simulated, other, rows);
     assert_eq!(runs_on(&mut simulated), None);
+}
+
+fn set_backups(simulated: &mut SimulatedCluster, location: &str) {
+    let labels = [(REPOSITORY.label.to_owned(), location.to_owned())].into();
+    let spec = secret(BackupPlace::First, labels, "key", &serde_json::Value::Null);
+    let changes = controlapi::backup_places::set(&simulated.view, "s", spec, simulated.now).unwrap();
+    simulated.commit(&changes);
+}
+
+fn backups(simulated: &mut SimulatedCluster) -> String {
+    runs_on(simulated);
+    let secret = simulated.view.backup_place(BackupPlace::First).unwrap();
+    REPOSITORY.get(&secret.spec).unwrap()
+}
+
+#[test]
+fn the_place_of_backups_follows_its_disk_and_nothing_else() {
+    let on = |board: usize, disk: &str| format!("board-{board}:/board-{board}/disks/{disk}/backups");
+    let (mut simulated, home) = cluster(TrustedWorkers::All);
+    let other = home % 3 + 1;
+    set_backups(&mut simulated, &on(home, DATA_DISK));
+    let rows = pull(&mut simulated, home);
+    assert_eq!(backups(&mut simulated), on(home, DATA_DISK));
+    plug(&mut simulated, other, rows);
+    assert_eq!(backups(&mut simulated), on(other, DATA_DISK));
+
+    set_backups(
+        &mut simulated,
+        &format!("removed:/state/disks/{DATA_DISK}/backups"),
+    );
+    assert_eq!(backups(&mut simulated), on(other, DATA_DISK));
+    for unrelated in [
+        on(home, "disk-ffffffff"),
+        format!("board-{home}:/mnt/usb/backups"),
+        format!("board-{home}:/mnt/usb/disks/{DATA_DISK}/backups"),
+        format!("sftp:nas:/disks/{DATA_DISK}/backups"),
+    ] {
+        set_backups(&mut simulated, &unrelated);
+        assert_eq!(backups(&mut simulated), unrelated);
+    }
 }

@@ -7,13 +7,15 @@ use containers::Cluster as _;
 use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
 use futures::future::join_all;
+use model::settings::backup::REPOSITORY;
 use model::{
-    Backoff, Condition, ConditionKind, DataDisk, DiskAction, DiskState, LocalContainer, LocalState, Node,
+    Backoff, BackupPlace, Condition, ConditionKind, DataDisk, DiskAction, DiskState, LocalContainer,
+    LocalState, Node,
 };
 use node::LocalNodeState;
 use node::loop_inputs::Inputs;
 use runtime::Held;
-use server::peers::calls;
+use server::peers::{Target, calls};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -170,7 +172,8 @@ async fn hold(backend: &Backend, lost: &Lost, held: &mut Vec<(LocalContainer, He
     is_complete
 }
 
-/// Asks whether the cluster knows a data disk that this board has never used: the store has volumes on the disk, or another board misses it.
+/// Asks whether the cluster knows a data disk that this board has never used: the store has volumes or backups on the disk, or another
+/// board misses it.
 pub async fn recognize(backend: Arc<Backend>, mut inputs: Inputs) {
     let mut delay = RECOGNITION;
     loop {
@@ -180,12 +183,30 @@ pub async fn recognize(backend: Arc<Backend>, mut inputs: Inputs) {
             delay.reset();
             continue;
         }
-        let volumes = backend.local_volumes().await;
+        let (volumes, places) = (backend.local_volumes().await, backup_locations(&backend).await);
+        let elsewhere = disks_elsewhere(&backend).await;
         backend
             .disks
-            .set_known(disks::known_to_cluster(volumes, disks_elsewhere(&backend).await));
+            .set_known(disks::known_to_cluster(volumes, &places, elsewhere));
         inputs.changed_or(Some(delay.advance())).await;
     }
+}
+
+/// The locations of the places of backups. The leader tells them only to trusted boards.
+async fn backup_locations(backend: &Backend) -> Vec<String> {
+    let mut locations = Vec::new();
+    for place in BackupPlace::ALL {
+        let secret = match backend.manager() {
+            Ok(manager) => manager.seen().view.backup_place(place).cloned(),
+            Err(_) => backend
+                .peers()
+                .call(Target::Leader, calls::backup_place(place))
+                .await
+                .ok(),
+        };
+        locations.extend(secret.and_then(|secret| REPOSITORY.get(&secret.spec)));
+    }
+    locations
 }
 
 /// Forgets a missing disk once another board uses it.

@@ -84,6 +84,17 @@ impl Folder {
             let text = format!("{} leads nowhere: is its disk missing?", link.display());
             return Err(Error::new(ErrorKind::NotFound, text));
         }
+        // A board has a link for each of its data disks. A plain folder of that name would be on the card.
+        let disk = self.path.to_str().and_then(model::disk_of_path);
+        let is_link = |disk: &str| {
+            self.path
+                .ancestors()
+                .any(|path| path.ends_with(disk) && path.is_symlink())
+        };
+        if let Some(disk) = disk.filter(|disk| !is_link(disk)) {
+            let text = format!("{disk} is no data disk of this board: see bramble disk ls");
+            return Err(Error::new(ErrorKind::NotFound, text));
+        }
         let there = fs::read_dir(&self.path).into_iter().flatten().flatten();
         let names = there.map(|entry| entry.file_name().to_string_lossy().into_owned());
         check_unused(&self.path, names)?;
@@ -314,6 +325,17 @@ mod tests {
         old.set_modified(SystemTime::now() - 2 * MAX_AGE).unwrap();
         assert!(folder.list(Kind::Key).unwrap().is_empty());
         assert!(!at("a.1-0.new").exists() && at("b.1-1.new").exists());
+    }
+
+    #[test]
+    fn no_repository_is_made_on_the_card_in_place_of_a_data_disk() {
+        let state = tempfile::tempdir().unwrap();
+        let disk = state.path().join("disks/disk-3f2a9c1b");
+        let folder = Folder::new(disk.join("backups"));
+        assert_eq!(folder.create().unwrap_err().kind(), ErrorKind::NotFound);
+        fs::create_dir(state.path().join("disks")).unwrap();
+        std::os::unix::fs::symlink(state.path(), disk).unwrap();
+        folder.create().unwrap();
     }
 
     #[test]

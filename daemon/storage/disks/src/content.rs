@@ -2,6 +2,7 @@
 
 use crate::blocking;
 use crate::device::{Device, Partition, printable};
+use crate::repositories::has_repository;
 use fsutil::program;
 use model::{ReadablePartition, size_in_words};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -22,6 +23,7 @@ pub(crate) struct Content {
     pub lines: Vec<String>,
     pub readable: Vec<ReadablePartition>,
     pub identity: Option<Identity>,
+    pub has_backups: bool,
     /// Differs for another disk, after the disk was plugged in again, and after a file system on it was mounted for writing.
     pub digest: String,
 }
@@ -67,6 +69,10 @@ impl Signature {
             label: self.get("LABEL").unwrap_or_default(),
             size,
         })
+    }
+
+    async fn has_backups(&self, node: &str) -> bool {
+        self.get("TYPE").is_some_and(|kind| kind.starts_with("ext")) && has_repository(node).await
     }
 
     /// `vfat "PHOTOS"`
@@ -121,9 +127,11 @@ pub(crate) async fn read(device: &Device) -> Result<Content, String> {
                 .unwrap_or_else(|| "unknown data".to_owned()),
         );
     }
+    content.has_backups = signature.has_backups(&whole).await;
     let is_single = partitions.len() == 1;
     for (node, partition) in partitions {
         let (signature, is_blank) = probe(&node, &mut digest).await?;
+        content.has_backups |= signature.has_backups(&node).await;
         content.identity = signature.identity(node).filter(|_| is_single);
         if content.identity.is_none() {
             content
@@ -149,8 +157,20 @@ pub(crate) async fn read(device: &Device) -> Result<Content, String> {
         ));
         content.partitions.push(partition);
     }
-    content.digest = format!("{:016x}", digest.finish());
-    Ok(content)
+    Ok(content.with_digest(digest.finish()))
+}
+
+impl Content {
+    /// Every question before erasing shows the lines, and every request has the digest. So both name the backups.
+    fn with_digest(mut self, digest: u64) -> Self {
+        let prefix = if self.has_backups { "backups-" } else { "" };
+        self.digest = format!("{prefix}{digest:016x}");
+        self.lines.extend(
+            self.has_backups
+                .then(|| "backups (a restic repository)".to_owned()),
+        );
+        self
+    }
 }
 
 #[cfg(test)]

@@ -164,6 +164,8 @@ impl Driver {
         (status.state, status.message) = (state, message.to_owned());
         status.free = status.free.filter(|_| state == DiskState::InUse);
         let content = self.content.as_ref().filter(|_| rules::is_erasable(status));
+        let cluster = self.shared.cluster.borrow().id.clone();
+        let content = content.filter(|(content, _)| !rules::awaits_recognition(state, content, &cluster));
         status.consent = content.map(|(content, _)| content.digest.clone());
         self.shared.plugged.send_if_modified(|all| {
             all.insert(self.device.clone(), status.clone()).as_ref() != Some(&*status)
@@ -232,6 +234,7 @@ impl Driver {
         let content = content::read(&self.device).await?;
         self.status.contents.clone_from(&content.lines);
         self.status.readable.clone_from(&content.readable);
+        self.status.has_backups = content.has_backups;
         self.status.name = content.identity.as_ref().map(|identity| identity.name.clone());
         self.content = Some((content, written));
         Ok(())

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  hotplug ── Disks ── Driver (one for each disk that is plugged in) ── rules (pure)
-//!               │        ├─ device, content, smart: what the disk is
+//!               │        ├─ device, content, repositories, smart: what the disk is
 //!               │        ├─ format
 //!               │        └─ mount
 //!               ├─ reading: other disks, whose files users copy
@@ -23,6 +23,7 @@ mod hotplug;
 mod known;
 mod mount;
 mod reading;
+mod repositories;
 mod rules;
 mod smart;
 

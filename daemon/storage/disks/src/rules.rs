@@ -1,13 +1,13 @@
 //! Decisions about disks. Pure.
 
 use crate::Cluster;
-use crate::content::Identity;
+use crate::content::{Content, Identity};
 use crate::device::Activity;
 use crate::known::Record;
 use fsutil::space::Space;
 use model::{
-    Condition, ConditionKind, DataDisk, DiskAction, DiskState, LocalVolume, RemedyAction, Severity,
-    first_names, size_in_words,
+    Condition, ConditionKind, DataDisk, DiskAction, DiskLocation, DiskState, LocalVolume, RemedyAction,
+    Severity, first_names, size_in_words,
 };
 use std::collections::BTreeSet;
 
@@ -45,6 +45,14 @@ pub(crate) fn is_erasable(disk: &DataDisk) -> bool {
     matches!(disk.state, Unused | OtherCluster | Ejected | Failed) && disk.size >= MIN_SIZE
 }
 
+/// True of a disk with backups and this cluster's mark that the board has not recognised, as while there is no leader. It must not be erased.
+pub(crate) fn awaits_recognition(state: DiskState, content: &Content, cluster: &str) -> bool {
+    let is_marked = |identity: &Identity| !cluster.is_empty() && identity.cluster == cluster;
+    state == DiskState::OtherCluster
+        && content.has_backups
+        && content.identity.as_ref().is_some_and(is_marked)
+}
+
 /// Refuses an action that the disk's state does not allow.
 pub(crate) fn check(disk: &DataDisk, action: &DiskAction) -> Result<(), String> {
     use DiskAction::{Adopt, Eject, Erase, Forget, Use};
@@ -62,6 +70,9 @@ pub(crate) fn check(disk: &DataDisk, action: &DiskAction) -> Result<(), String> 
         (Eject, _) => "is not in use, so it can be unplugged".to_owned(),
         (Erase(_), InUse) => format!("is in use: eject it first (bramble disk eject {id})"),
         (Erase(_), _) if disk.size < MIN_SIZE => format!("has only {}", size_in_words(disk.size)),
+        (Erase(_), OtherCluster) if disk.consent.is_none() && disk.has_backups => {
+            "has backups of this cluster, so it was not erased: take it over with --adopt".to_owned()
+        }
         (Erase(_), _) if disk.consent.is_none() => format!("can't be used: {}", disk.message),
         (Erase(consent), _) if disk.consent.as_ref() == Some(consent) => return Ok(()),
         (Erase(_), _) => {
@@ -139,14 +150,26 @@ fn space_condition(disk: &DataDisk) -> Option<Condition> {
     (space.free < space.reserve()).then_some(condition)
 }
 
-/// The names of the data disks that belong to the cluster: the store has volumes on them, or another board has them on record.
-pub fn known_to_cluster(volumes: Vec<LocalVolume>, elsewhere: Vec<DataDisk>) -> BTreeSet<String> {
+/// The names of the data disks that belong to the cluster: the store has volumes or a place of backups on them, or another board has them on
+/// record. `places`: the locations of the backups.
+pub fn known_to_cluster(
+    volumes: Vec<LocalVolume>,
+    places: &[String],
+    elsewhere: Vec<DataDisk>,
+) -> BTreeSet<String> {
+    let of_backups = places
+        .iter()
+        .filter_map(|place| Some(DiskLocation::parse(place)?.disk.to_owned()));
     let copies = volumes.into_iter().flat_map(|volume| volume.copies);
     let recorded = elsewhere
         .into_iter()
         .filter(|disk| disk.path.is_some())
         .filter_map(|disk| disk.name);
-    copies.filter_map(|copy| copy.data_disk).chain(recorded).collect()
+    copies
+        .filter_map(|copy| copy.data_disk)
+        .chain(of_backups)
+        .chain(recorded)
+        .collect()
 }
 
 /// True if a board may forget its disk: the disk is not plugged in there, and another board uses it.
@@ -210,9 +233,27 @@ mod tests {
             path: None,
             ..disk(OtherCluster)
         };
-        assert!(known_to_cluster(Vec::new(), vec![seen]).is_empty());
-        let known = known_to_cluster(Vec::new(), vec![disk(Missing)]);
+        assert!(known_to_cluster(Vec::new(), &[], vec![seen]).is_empty());
+        let known = known_to_cluster(Vec::new(), &[], vec![disk(Missing)]);
         assert_eq!(Vec::from_iter(known), ["disk-00000001"]);
+    }
+
+    #[test]
+    fn the_disk_of_the_backups_is_known_and_never_erased_as_a_strangers() {
+        let places = ["lost:/state/disks/disk-00000001/backups".to_owned()];
+        let known = known_to_cluster(Vec::new(), &places, Vec::new());
+        assert_eq!(Vec::from_iter(known), ["disk-00000001"]);
+        let content = Content {
+            identity: Some(Identity {
+                cluster: "a".to_owned(),
+                ..Identity::default()
+            }),
+            has_backups: true,
+            ..Content::default()
+        };
+        assert!(awaits_recognition(OtherCluster, &content, "a"));
+        assert!(!awaits_recognition(OtherCluster, &content, "b"));
+        assert!(!awaits_recognition(Ejected, &content, "a"));
     }
 
     #[test]

@@ -38,6 +38,7 @@ impl Volumes {
             data_disks: data_disks::open(&self.shared.state)
                 .map(|disk| disk.name)
                 .collect(),
+            disks_folder: Some(self.shared.state.join(data_disks::FOLDER).display().to_string()),
             ..VolumeInventory::default()
         };
         let names = entries

@@ -1,6 +1,7 @@
 //! `bramble files`: the files in volumes, on whichever board they are.
 
 mod download;
+mod put_back;
 mod upload;
 
 use crate::operation::carry_out;
@@ -11,7 +12,6 @@ use client::ApiClient;
 use management::{Import, OperationSpec, api};
 use model::{DiskState, FileChange, FileEntry, FileKind, ReadablePartition, Replace};
 use std::path::PathBuf;
-use workflows::backup::{Settings, choice, snapshots};
 use workflows::files::Place;
 
 pub(crate) const EXAMPLES: &str = "\
@@ -19,7 +19,8 @@ Examples:
   bramble files ls photos:/2026                  list a folder of the volume photos
   bramble files upload Holidays photos:/2026     copy a folder of this computer to /2026/Holidays
   bramble files download photos:/2026 .          copy that folder to ./2026
-  bramble files put-back photos:/2026/a.jpg      get one file back from the last backup
+  bramble files put-back photos:/2026/Holidays   get a deleted folder or file back from the last backup
+  bramble files put-back photos:/2026 --beside   get that backup's folder as /2026-restored
   bramble files import photos:/camera            copy all files of the USB disk in the volume's board
 
 An interrupted upload or import resumes when you repeat the command. New files get the owner of their folder.
@@ -103,18 +104,14 @@ pub enum Command {
         #[arg(short, long)]
         recursive: bool,
     },
-    /// Copy a file from a backup to its old path, while the apps keep running.
+    /// Copy a file or folder from a backup to its old path, while the apps keep running.
     #[command(after_help = EXAMPLES)]
     PutBack {
-        /// The file.
+        /// The file or folder.
         #[arg(value_name = "VOLUME:PATH", value_parser = volume_path)]
-        file: VolumePath,
-        /// The backup's ID, from bramble backup ls [default: the last backup].
-        #[arg(long, value_name = "ID")]
-        snapshot: Option<String>,
-        /// Replace the present file.
-        #[arg(long)]
-        replace: bool,
+        entry: VolumePath,
+        #[command(flatten)]
+        options: put_back::Options,
     },
     /// Copy from an exFAT, NTFS, FAT or ext4 disk in the volume's board, which is only read.
     #[command(after_help = EXAMPLES)]
@@ -144,7 +141,7 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
     | Command::Mkdir { folder: named }
     | Command::Mv { source: named, .. }
     | Command::Rm { entry: named, .. }
-    | Command::PutBack { file: named, .. }
+    | Command::PutBack { entry: named, .. }
     | Command::Import { folder: named, .. }) = &command;
     let (place, path) = (Place::find(api_client, &named.volume).await?, named.path.clone());
     let remote = Remote { api_client, place };
@@ -166,9 +163,7 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
             );
             remote.change(FileChange::Remove(path)).await
         }
-        Command::PutBack {
-            snapshot, replace, ..
-        } => Box::pin(remote.put_back(&path, snapshot, replacing(replace))).await,
+        Command::PutBack { options, .. } => Box::pin(put_back::run(&remote, &path, options)).await,
         Command::Import { partition, from, .. } => {
             Box::pin(remote.import(partition.as_deref(), from, path)).await
         }
@@ -235,21 +230,6 @@ impl Remote<'_> {
             )
             .join("\n")
         );
-        Ok(())
-    }
-
-    async fn put_back(&self, path: &str, snapshot: Option<String>, replace: Replace) -> anyhow::Result<()> {
-        let listing = snapshots::list(self.api_client, &Settings::read(self.api_client).await?).await?;
-        let candidates = listing.candidates();
-        let snapshot = match snapshot {
-            Some(id) => choice::by_id(&listing.snapshots, &self.place.volume, &id)?,
-            None => choice::last(&candidates, &self.place.volume, None)?,
-        };
-        self.place
-            .put_back(self.api_client, &snapshot.id, path, replace)
-            .await
-            .map_err(with_advice)?;
-        println!("{path} is as it was at {}", snapshot.time);
         Ok(())
     }
 

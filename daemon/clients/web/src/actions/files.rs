@@ -8,8 +8,24 @@ use crate::refusal::{Refusal, at, of_workflow};
 use client::Upload;
 use management::{Import, OperationSpec, api};
 use model::errdefs::{Error, Reason};
-use model::{AccessRole, FileChange, FileUpload, Replace, Timestamp, file_path};
+use model::{AccessRole, BackupPlace, FileChange, FileUpload, Replace, Timestamp, file_path};
 use workflows::files::Place;
+use workflows::put_back::{self, Begun, IfPresent, Wanted};
+
+/// Precedes the ID in a form's field `snapshot`, if the second place has the snapshot.
+const SECOND: &str = "second:";
+
+/// The value of a form's field `snapshot`.
+pub(crate) fn snapshot_field(place: BackupPlace, id: &str) -> String {
+    format!("{}{id}", if place.is_first() { "" } else { SECOND })
+}
+
+/// The place and the ID in such a value.
+pub(super) fn chosen_snapshot(field: &str) -> (BackupPlace, &str) {
+    field
+        .strip_prefix(SECOND)
+        .map_or((BackupPlace::First, field), |id| (BackupPlace::Second, id))
+}
 
 pub(crate) fn parent(path: &str) -> &str {
     path.trim_end_matches('/')
@@ -59,7 +75,9 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
                 parent(path),
             )
         }
-        "put-back" | "put-back-replacing" => Box::pin(put_back(context, &place, form)).await?,
+        "put-back" | "put-back-beside" | "put-back-replacing" => {
+            Box::pin(put_back(context, &place, form)).await?
+        }
         "import" => {
             let import = Import {
                 node: place.node.as_str().into(),
@@ -110,22 +128,26 @@ async fn put_back(context: &Context, place: &Place, form: &Fields) -> Result<Rep
         true => file_path(form.raw("path"), form.required("name")?),
         false => form.raw("path").to_owned(),
     };
-    let replace = if form.act() == "put-back" {
-        Replace::Nothing
-    } else {
-        Replace::Any
+    let (backup_place, snapshot) = chosen_snapshot(form.required("snapshot")?);
+    let wanted = Wanted {
+        place: backup_place,
+        snapshot,
+        path: &path,
+        if_present: match form.act() {
+            "put-back-beside" => IfPresent::Beside,
+            "put-back-replacing" => IfPresent::Over,
+            _ => IfPresent::Refuse,
+        },
     };
-    match place
-        .put_back(&context.engine, form.required("snapshot")?, &path, replace)
-        .await
-    {
-        Ok(()) => Ok(format!("{path} is back.").into()),
+    match put_back::begin(&context.engine, place, wanted).await {
+        Ok(Begun::File(path)) => Ok(format!("{path} is back.").into()),
+        Ok(Begun::Operation(spec)) => Ok(operation::start(context, OperationSpec::PutBack(spec)).await?),
         Err(error)
             if error
                 .downcast_ref::<Error>()
                 .is_some_and(|error| error.is(Reason::AlreadyExists)) =>
         {
-            Ok(Reply::Shown(html::files::replacing()))
+            Ok(Reply::Shown(html::put_back::question()))
         }
         Err(error) => Err(at("name")(of_workflow(error))),
     }

@@ -2,7 +2,8 @@
 
 use super::forms::{Target, input};
 use super::parts::{fold, head};
-use super::{backups, volume};
+use super::put_back::VolumeBackups;
+use super::volume;
 use crate::boards::size;
 use crate::lookups::{MAX_TEXT, Query};
 use crate::place::{escape, file_link, link};
@@ -95,16 +96,6 @@ pub(super) fn row(view: &View<'_>, entry: &FileEntry, href: Option<String>) -> M
     }
 }
 
-/// The question before a backup's file replaces the present one.
-pub(crate) fn replacing() -> Markup {
-    html! {
-        div data-plan {
-            p.note { "The volume has a file of this name, whose present content would be lost." }
-            button.danger name="act" value="put-back-replacing" { "Replace it" }
-        }
-    }
-}
-
 /// True of a text that a text area gives back unchanged, once its line ends are put back.
 fn is_editable(text: &str) -> bool {
     let (pairs, returns) = (text.matches("\r\n").count(), text.matches('\r').count());
@@ -148,11 +139,12 @@ impl Spot<'_> {
             }
             @if let Some(after) = &listing.next { a.button #next href=(next(after)) { "Next page (" (listing.more) " more)" } }
             (fold("new-folder", "New folder …", target.line("new-folder-form", &input("Name", "name").required(), ("make-folder", "Make"))))
-            @if let Some(choice) = backups::choice(self.view, volume) {
-                (fold("put-back", "Put back a deleted file …", html! {
+            @if let Some(choice) = VolumeBackups::of(self.view, volume).choice(self.view) {
+                (fold("put-back", "Put back a deleted file or folder …", html! {
                     p { "Enter its name, or " a href=(link(&["backups", "volume", volume])) { "browse the backups" } "." }
                     (target.fields("put-back-form", html! { (input("Name", "name").required()) (choice) }, ("put-back", "Put back")))
                 }))
+                (fold("put-back-folder", "Put back an earlier version of this folder …", target.fields("put-back-folder-form", choice, ("put-back", "Put back"))))
             }
         }
     }
@@ -169,7 +161,7 @@ impl Spot<'_> {
                 (target.buttons("download", &[("download", "Download")]))
             }
             @if entry.size <= MAX_TEXT as u64 { (self.editor(entry).unwrap_or_else(|note| note)) }
-            @if let Some(choice) = backups::choice(self.view, &self.place.volume) {
+            @if let Some(choice) = VolumeBackups::of(self.view, &self.place.volume).choice(self.view) {
                 (fold("put-back", "Put back an earlier version …", target.fields("put-back-form", choice, ("put-back", "Put back"))))
             }
         }
@@ -195,13 +187,15 @@ impl Spot<'_> {
     fn changes(&self, entry: &FileEntry) -> Markup {
         let hidden = self.hidden();
         let target = Target(TO, &hidden);
+        let volume = &self.place.volume;
+        let left = VolumeBackups::of(self.view, volume).left_of(self.view, volume, self.path);
         let means = match entry.kind {
-            FileKind::Folder => "The folder is deleted with all that is in it. Only its backups stay.",
-            _ => "Only its backups stay.",
+            FileKind::Folder => format!("The folder is deleted with all that is in it. {left}"),
+            _ => left,
         };
         html! {
             (fold("rename", "Rename or move …", target.line("rename-form", &input("New path", "to").value(self.path).required(), ("rename", "Rename"))))
-            (target.confirm("remove", means, ("remove", &format!("Delete {}", entry.name))))
+            (target.confirm("remove", &means, ("remove", &format!("Delete {}", entry.name))))
         }
     }
 }

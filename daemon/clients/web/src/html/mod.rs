@@ -22,6 +22,7 @@ mod member;
 mod new_board;
 mod no_quorum;
 mod parts;
+pub(crate) mod put_back;
 mod remedies;
 pub(crate) mod repository;
 mod secrets;

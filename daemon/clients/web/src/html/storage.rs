@@ -122,6 +122,12 @@ fn disk(view: &View<'_>, disk: &DataDisk) -> Markup {
             }
             @if !disk.message.is_empty() { p.note { (disk.message) } }
             @if !disk.volumes.is_empty() { p.ports { "Volumes:" @for name in &disk.volumes { a href=(link(&["storage", name])) { (name) } } } }
+            @if disk.has_backups {
+                p {
+                    "This disk has backups."
+                    @if disk.state == DiskState::OtherCluster { " To restore from them, choose the disk in " a href="#/backups" { "Backups" } "." }
+                }
+            }
             @if disk.state == DiskState::Unused && !disk.readable.is_empty() {
                 p { "To copy its files, open the files of a volume on " (disk.board) ", and choose Copy from a disk." }
             }
@@ -136,7 +142,8 @@ fn disk(view: &View<'_>, disk: &DataDisk) -> Markup {
                     (target.confirm(&id("forget"), FORGOTTEN, ("forget", "Forget")))
                 }
                 @if disk.consent.is_some() {
-                    (target.confirm(&id("erase"), &format!("Everything on this disk is lost. {contents}"), ("erase", "Erase and use")))
+                    @let label = if disk.has_backups { "Erase the backups, and use" } else { "Erase and use" };
+                    (target.confirm(&id("erase"), &format!("Everything on this disk is lost. {contents}"), ("erase", label)))
                 }
             }
         }

@@ -90,13 +90,25 @@ pub async fn remove(api_client: &ApiClient, settings: &Settings, ids: &[&str]) -
     }
 }
 
-/// The `Entries` of a folder in a volume's snapshot, and the number of `More` that are left out. `path` is relative to the volume.
+/// The `Kind` of a path in a volume's snapshot; of a folder also the `Entries`, and the number of `More` that are left out. None if the
+/// snapshot lacks the path, which is relative to the volume.
 ///
 /// # Errors
-/// If the snapshot has no such folder.
-pub async fn folder(api_client: &ApiClient, snapshot: (&str, &str), path: &str) -> anyhow::Result<Value> {
-    let settings = Settings::read(api_client).await?;
-    job(api_client, &read_request(&settings, "folder", snapshot, path)).await
+/// If the snapshot can't be read.
+pub async fn folder(
+    api_client: &ApiClient,
+    settings: &Settings,
+    snapshot: (&str, &str),
+    path: &str,
+) -> anyhow::Result<Option<Value>> {
+    let [request, of_top] = [path, ""].map(|path| read_request(settings, "folder", snapshot, path));
+    match job(api_client, &request).await {
+        // A failed job has no kind of error. If the volume's top can be read, the path is at fault.
+        Err(error) if client::status(&error) == Some(400) && request != of_top => {
+            job::<Value>(api_client, &of_top).await.map(|_| None)
+        }
+        listed => listed.map(Some),
+    }
 }
 
 /// The body of a request that reads a `file` or a `folder` of a volume's snapshot. `path` is relative to the volume.

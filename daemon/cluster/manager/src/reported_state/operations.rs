@@ -10,6 +10,8 @@ use std::sync::Arc;
 const MAX_NOTES: usize = 100;
 /// Characters of a disk's id that are kept.
 const MAX_DISK: usize = 64;
+/// The longest path of a board's folder of data disks, in bytes.
+const MAX_DISKS_FOLDER: usize = 1024;
 
 impl ReportedState {
     /// Takes a node's inventory. None forgets the last one: a new session begins, and tasks may have written since.
@@ -66,6 +68,9 @@ fn bounded(mut inventory: VolumeInventory) -> VolumeInventory {
         .into_iter()
         .filter(|name| model::is_disk_name(name));
     inventory.data_disks = disks.take(MAX_INVENTORY).collect();
+    inventory
+        .disks_folder
+        .take_if(|folder| !folder.starts_with('/') || folder.len() > MAX_DISKS_FOLDER);
     for entry in inventory.volumes.values_mut() {
         entry.data_disk.take_if(|name| !model::is_disk_name(name));
     }

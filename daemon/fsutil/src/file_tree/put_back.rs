@@ -1,0 +1,265 @@
+//! Moves restored files into the tree by renames, so apps never see a part of a file.
+//!
+//! The restored files are on the tree's file system, in a folder that no container reaches. A repeated call finishes an interrupted one.
+
+use super::{FileTree, failed, names, sync};
+use crate::root::Folder;
+use model::errdefs::Error;
+use model::file_name_text;
+use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
+use std::ffi::OsString;
+use std::fs::{self, File, Metadata};
+use std::io::{self, ErrorKind};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+/// The deepest folder that is merged. Each level keeps three descriptors open.
+const MAX_MERGED_DEPTH: usize = 128;
+
+/// A restored entry, and today's entry at its path.
+struct Pair<'a> {
+    source: &'a Path,
+    restored: Metadata,
+    /// A path through an open folder of the tree.
+    target: &'a Path,
+    present: Option<Metadata>,
+}
+
+impl Pair<'_> {
+    fn are_folders(&self) -> bool {
+        self.restored.is_dir() && self.present.as_ref().is_some_and(Metadata::is_dir)
+    }
+
+    fn check_replaceable(&self) -> io::Result<()> {
+        match self.present.as_ref().is_some_and(Metadata::is_dir) && !self.restored.is_dir() {
+            true => Err(crate::root::invalid(
+                "it is a folder now, and a file in the backup. Rename the folder, or put the backup beside today's files".to_owned(),
+            )),
+            false => Ok(()),
+        }
+    }
+
+    fn check_is_back(&self) -> io::Result<()> {
+        let facts = |entry: &Metadata| (entry.file_type(), entry.len(), entry.modified().ok());
+        match self.are_folders() || self.present.as_ref().map(facts) == Some(facts(&self.restored)) {
+            true => Ok(()),
+            false => Err(ErrorKind::AlreadyExists.into()),
+        }
+    }
+
+    fn replace(&self) -> io::Result<()> {
+        if self.are_folders() {
+            return Ok(());
+        }
+        // A rename replaces no file by a folder. Neither call removes a folder that has files.
+        if self.restored.is_dir() && self.present.is_some() {
+            fs::remove_file(self.target)?;
+        }
+        fs::rename(self.source, self.target)
+    }
+}
+
+/// A pass over the restored entries. It enters only the folders that the tree has too.
+struct Pass<'a> {
+    tree: &'a FileTree,
+    /// The path of the current entry, which is the failed entry after an error.
+    names: Vec<OsString>,
+    visit: fn(&Pair<'_>) -> io::Result<()>,
+    /// Called for each entered folder after its entries, with the restored folder's metadata.
+    leave: fn(&Folder, &Metadata) -> io::Result<()>,
+}
+
+impl Pass<'_> {
+    fn run(mut self, source: &Path, target: &Path) -> Result<(), Error> {
+        let done = self.enter(source, target);
+        let path = PathBuf::from_iter(&self.names);
+        done.map_err(failed(&file_name_text(path.as_os_str().as_bytes())))
+    }
+
+    fn enter(&mut self, source: &Path, target: &Path) -> io::Result<()> {
+        let present = match target.symlink_metadata() {
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            found => Some(found?),
+        };
+        let pair = Pair {
+            source,
+            restored: source.symlink_metadata()?,
+            target,
+            present,
+        };
+        (self.visit)(&pair)?;
+        if !pair.are_folders() {
+            return Ok(());
+        }
+        if self.names.len() > MAX_MERGED_DEPTH {
+            return Err(crate::root::invalid(
+                "its folders are nested too deeply".to_owned(),
+            ));
+        }
+        let folder = self.tree.folder(&self.names)?;
+        for entry in fs::read_dir(source)? {
+            let name = entry?.file_name();
+            self.names.push(name.clone());
+            self.enter(&source.join(&name), &folder.at(&name))?;
+            self.names.pop();
+        }
+        (self.leave)(&folder, &pair.restored)
+    }
+}
+
+/// Gives a merged folder the owner, mode and time of the restored one, and syncs its renames.
+fn restore_metadata(folder: &Folder, restored: &Metadata) -> io::Result<()> {
+    let file = File::open(folder.path())?;
+    std::os::unix::fs::fchown(&file, Some(restored.uid()), Some(restored.gid()))?;
+    file.set_permissions(restored.permissions())?;
+    file.set_modified(restored.modified()?)?;
+    file.sync_all()
+}
+
+impl FileTree {
+    /// Moves the file, link or folder `source` to a path. With `replace`, its files replace those of the same names. Other files always stay.
+    ///
+    /// # Errors
+    /// If the path has other files and `replace` is false, or a file would replace a folder. Nothing is changed then.
+    pub fn put_back(&self, source: &Path, path: &str, replace: bool) -> Result<(), Error> {
+        let names = names(path).map_err(failed(path))?;
+        let (name, above) = names
+            .split_last()
+            .map_or((OsString::from("."), &[][..]), |(name, above)| {
+                (name.clone(), above)
+            });
+        let parent = self.make_folder(above).map_err(failed(path))?;
+        let target = parent.at(&name);
+        let pass = |visit, leave| Pass {
+            tree: self,
+            names: names.clone(),
+            visit,
+            leave,
+        };
+        match renameat2(AT_FDCWD, source, AT_FDCWD, &target, RenameFlags::RENAME_NOREPLACE) {
+            Ok(()) => {}
+            Err(nix::errno::Errno::EEXIST) if replace => {
+                pass(|pair| pair.check_replaceable(), |_, _| Ok(())).run(source, &target)?;
+                pass(|pair| pair.replace(), restore_metadata).run(source, &target)?;
+            }
+            // A power cut may have come between an earlier attempt's rename and its report.
+            Err(nix::errno::Errno::EEXIST) => {
+                pass(|pair| pair.check_is_back(), |_, _| Ok(())).run(source, &target)?;
+            }
+            Err(error) => return Err(failed(path)(error.into())),
+        }
+        sync(&parent).map_err(failed(path))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::errdefs::Reason;
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
+    use std::time::UNIX_EPOCH;
+
+    struct Site(tempfile::TempDir);
+
+    impl Site {
+        fn new() -> Self {
+            let site = Self(tempfile::tempdir().unwrap());
+            site.write("volume/other", "other");
+            site
+        }
+
+        fn at(&self, path: &str) -> PathBuf {
+            self.0.path().join(path)
+        }
+
+        fn write(&self, path: &str, text: &str) {
+            fs::create_dir_all(self.at(path).parent().unwrap()).unwrap();
+            fs::write(self.at(path), text).unwrap();
+        }
+
+        fn read(&self, path: &str) -> String {
+            fs::read_to_string(self.at(path)).unwrap()
+        }
+
+        /// Puts back a folder with the files `a` and `sub/b`, and the folder `empty`.
+        fn put_back(&self, path: &str, replace: bool) -> Result<(), Error> {
+            let _ = fs::remove_dir_all(self.at("restored"));
+            self.write("restored/a", "saved");
+            self.write("restored/sub/b", "saved");
+            fs::create_dir(self.at("restored/empty")).unwrap();
+            fs::set_permissions(self.at("restored"), fs::Permissions::from_mode(0o750)).unwrap();
+            for path in ["restored/a", "restored/sub/b", "restored"] {
+                File::open(self.at(path))
+                    .unwrap()
+                    .set_modified(UNIX_EPOCH)
+                    .unwrap();
+            }
+            FileTree::at(&self.at("volume"))
+                .unwrap()
+                .put_back(&self.at("restored"), path, replace)
+        }
+
+        fn assert_is_back(&self, path: &str) {
+            let top = self.at(path).metadata().unwrap();
+            assert_eq!((top.mode() & 0o777, top.mtime()), (0o750, 0));
+            assert_eq!(
+                ["a", "sub/b"].map(|file| self.read(&format!("{path}/{file}"))),
+                ["saved"; 2]
+            );
+            assert!(self.at(path).join("empty").is_dir());
+        }
+    }
+
+    #[test]
+    fn a_missing_folder_comes_back_and_a_repetition_succeeds() {
+        let site = Site::new();
+        for _ in 0..2 {
+            site.put_back("/2026/album", false).unwrap();
+            site.assert_is_back("volume/2026/album");
+        }
+    }
+
+    #[test]
+    fn todays_files_are_replaced_only_on_request_and_others_stay() {
+        for (path, folder) in [("/album", "volume/album"), ("/", "volume")] {
+            let site = Site::new();
+            site.write(&format!("{folder}/a"), "today's");
+            site.write(&format!("{folder}/sub/new"), "new");
+            assert!(site.put_back(path, false).unwrap_err().is(Reason::AlreadyExists));
+            assert_eq!(site.read(&format!("{folder}/a")), "today's");
+            site.put_back(path, true).unwrap();
+            site.assert_is_back(folder);
+            assert_eq!(site.read(&format!("{folder}/sub/new")), "new");
+        }
+    }
+
+    #[test]
+    fn a_file_never_replaces_a_folder() {
+        let site = Site::new();
+        site.write("volume/album/a", "today's");
+        site.write("volume/album/sub/b/new", "new");
+        let refusal = site.put_back("album", true).unwrap_err().to_string();
+        assert!(
+            refusal.starts_with("/album/sub/b: it is a folder now"),
+            "{refusal}"
+        );
+        assert_eq!(site.read("volume/album/a"), "today's");
+    }
+
+    #[test]
+    fn no_link_is_followed() {
+        let site = Site::new();
+        site.write("outside/b", "outside");
+        fs::create_dir(site.at("volume/album")).unwrap();
+        symlink(site.at("outside"), site.at("volume/album/sub")).unwrap();
+        symlink(site.at("outside/b"), site.at("volume/album/a")).unwrap();
+        for path in ["album/sub/below", "../outside"] {
+            site.put_back(path, true).unwrap_err();
+        }
+        site.put_back("album", true).unwrap();
+        site.assert_is_back("volume/album");
+        assert_eq!(site.read("outside/b"), "outside");
+        assert_eq!(fs::read_dir(site.at("outside")).unwrap().count(), 1);
+    }
+}
