@@ -2,14 +2,14 @@
 
 use crate::backup::{create_with_data, key, with_volume};
 use crate::data_disks::{command, condition, disk, erase, field};
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::page::{self, audit, fill, follow};
 use bramble_e2e::{TIMEOUT, contains, docker, insist, script, settled, until, words_with};
 use lab::data_disk::{LoopDisk, image};
 use lab::{Board, CommandOutput, Lab};
 
 /// The services that say what they find in their volumes.
-const SERVICES: [&str; 3] = ["wiki", "photos", "own"];
+const SERVICES: [&str; 5] = ["wiki", "photos", "own", "album", "nameless"];
 /// `photos` has a file of this many megabytes.
 const PHOTOS: u64 = 80;
 
@@ -49,6 +49,7 @@ fn everything_comes_back_after_a_fire() -> Result<()> {
     let (ssd, _) = new_disk(lab, lab.board(2), "ssd", 300)?;
     furnish(lab)?;
     command(board, "backup").ok()?;
+    add_newer_incomplete_backup(lab)?;
     let cluster = docker(board, "info --format {{.Swarm.Cluster.ID}}")?;
     let home = Home {
         lab,
@@ -63,10 +64,18 @@ fn everything_comes_back_after_a_fire() -> Result<()> {
     lab.board(3).unplug(&home.backups)?;
     lab.board(2).plug(&home.backups)?;
     lab.part("by the command", || home.restore_by_command())?;
+    lab.part("once more", || home.repeat())?;
+    lab.part("newer backups", || home.newer_backups_are_offered())?;
     lab.part("by the page", || home.restore_by_page())
 }
 
-/// Five apps, a folder, a label, and a volume that was removed after its backup.
+/// The hook of `album` begins to fail, so its newest files are only in an incomplete backup.
+fn add_newer_incomplete_backup(lab: &Lab) -> Result<()> {
+    with_volume(lab.board(1), "album", "echo summer >/data/newer")?;
+    command(lab.board(1), "backup album").fails().map(drop)
+}
+
+/// Seven apps, a folder, a label, and a volume that was removed after its backup.
 fn furnish(lab: &Lab) -> Result<()> {
     let board = lab.board(1);
     create_with_data(lab, board, "wiki", "--constraint node.hostname==board-3")?;
@@ -90,6 +99,23 @@ fn furnish(lab: &Lab) -> Result<()> {
             "test -e /made-here && echo found $(cat /data/rows); echo own >/data/rows; sleep 1000",
         ),
     )?;
+    let rows = "echo found $(cat /data/rows); hostname >/data/rows; sleep 1000";
+    for (name, options) in [
+        (
+            "album",
+            "--mount source=album,target=/data --constraint node.hostname==board-1",
+        ),
+        ("nameless", "--mount type=volume,target=/data"),
+    ] {
+        let hook = "bramble.backup.pre=test ! -e /data/newer";
+        let create =
+            format!("service create -d --init --name {name} --hostname {name} {options} --container-label");
+        insist(
+            lab,
+            board,
+            &[words_with(&create, hook), vec!["busybox", "sh", "-c", rows]].concat(),
+        )?;
+    }
     let everywhere = "service create -d --init --name dns --mode global --hostname {{.Node.Hostname}} --mount source=lists,target=/data busybox sh -c";
     insist(
         lab,
@@ -121,9 +147,15 @@ fn furnish(lab: &Lab) -> Result<()> {
     with_volume(board, "removed", "touch /data/file")?;
     command(board, "backup removed").ok()?;
     until(lab, board, "volume rm removed", |said| said.contains("removed"))?;
-    [("own", 1), ("dns", 3), ("scans", 1)]
-        .into_iter()
-        .try_for_each(|(name, count)| settled(lab, board, name, count).map(drop))
+    [
+        ("own", 1),
+        ("album", 1),
+        ("nameless", 1),
+        ("dns", 3),
+        ("scans", 1),
+    ]
+    .into_iter()
+    .try_for_each(|(name, count)| settled(lab, board, name, count).map(drop))
 }
 
 impl Home<'_> {
@@ -181,17 +213,49 @@ impl Home<'_> {
             board.unplug(stick)?;
         }
 
-        let said = self.with_key(board, &restore, &self.key).ok()?;
+        let said = self
+            .with_key(board, &format!("{restore} --without wiki"), &self.key)
+            .ok()?;
         println!("{said}");
         for part in [
-            "wiki is restored",
+            "photos is restored",
+            "nameless-data is restored",
+            "--as album-newer",
+            "not back: volume wiki was skipped",
             "image mine:1 is restored",
             "not back: folder",
             "no longer used (removed)",
         ] {
             contains(&said, part)?;
         }
+        Ok(())
+    }
+
+    /// The command is typed again on each board, and brings back only the skipped volume.
+    fn repeat(&self) -> Result<()> {
+        let (lab, restore) = (self.lab, format!("restore --cluster {}", self.place));
+        let nodes = docker(lab.board(1), "node ls -q")?;
+        let said = self.with_key(lab.board(2), &restore, &self.key).ok()?;
+        contains(&said, "wiki is restored")?;
+        ensure!(!said.contains("photos is restored"), "{said}");
+        let said = self.with_key(lab.board(1), &restore, &self.key).ok()?;
+        contains(&said, "Nothing is missing")?;
+        let refusal = self.with_key(lab.board(1), &format!("{restore} --start-over"), &self.key);
+        contains(&refusal.fails()?, "would lose their place in it: board-2")?;
+        assert_eq!(docker(lab.board(1), "node ls -q")?, nodes);
+        condition(lab, lab.board(1), "volume-twins", false)?;
         self.check()
+    }
+
+    fn newer_backups_are_offered(&self) -> Result<()> {
+        let (lab, board) = (self.lab, self.lab.board(1));
+        condition(lab, board, "backup-passed-over", true)?;
+        let all = board.api("GET", "/bramble/conditions", None)?.ok()?.body;
+        let offer = all.split("\\\"").find(|part| part.ends_with("--as album-newer"));
+        let offer = offer.and_then(|offer| offer.strip_prefix("bramble "));
+        command(board, offer.with_context(|| format!("no offer in {all}"))?).ok()?;
+        assert_eq!(with_volume(board, "album-newer", "cat /data/newer")?, "summer");
+        condition(lab, board, "backup-passed-over", false)
     }
 
     fn restore_by_page(&self) -> Result<()> {
@@ -204,9 +268,13 @@ impl Home<'_> {
         browser.sees("backups of another cluster")?;
         audit(browser, "backups-restore")?;
         browser.click("[value=restore-cluster]")?;
+        browser.sees("--as album-newer")?;
+        browser.click("[value=restore-cluster]")?;
         browser.sees("wiki is restored")?;
         page::is_done(browser)?;
         audit(browser, "backups-restored")?;
+        contains(&command(board, "backup release album").ok()?, "expires")?;
+        condition(self.lab, board, "backup-passed-over", false)?;
         self.check()
     }
 

@@ -46,7 +46,8 @@ pub fn write_cluster_copy(node: &Node, to: &Path) -> anyhow::Result<()> {
     set_aside::write_copied(&node.board.state, to, Timestamp::now())
 }
 
-/// Makes a copy that was restored into `folder` begin with the restore of its cluster on this board, and returns what that has to do.
+/// Makes a copy that was restored into `folder` begin with the restore of its cluster on this board, and returns the saved manager, what
+/// the restore has to do, and the store as it was saved.
 /// `place`: where its backups go from then on. Blocks.
 ///
 /// # Errors
@@ -56,10 +57,11 @@ pub fn begin_restore(
     folder: &Path,
     mut input: RecoveryInput,
     place: SecretSpec,
-) -> anyhow::Result<(NodeId, Recovery)> {
-    let (now, mut recovery) = (Timestamp::now(), None);
+) -> anyhow::Result<(NodeId, Recovery, View)> {
+    let (now, mut recovery, mut saved) = (Timestamp::now(), None, View::default());
     edit_copy(folder, |view, me| {
         (input.me, input.is_same_card) = (me.clone(), me.as_str() == node.id());
+        saved = view.clone();
         let changes = manager::prepare_recovery(view, &input, now, &mut rand::rng())?;
         let restored = view.apply(view.index() + 1, &changes).ok()?;
         recovery.clone_from(&restored.operation(&input.operation.0)?.status.recovery);
@@ -70,7 +72,7 @@ pub fn begin_restore(
         manager::backup_places::set(view, id.as_str(), place, now).ok()
     })?;
     adopt_card(node, folder)?;
-    Ok((input.me, *recovery.unwrap_or_default()))
+    Ok((input.me, *recovery.unwrap_or_default(), saved))
 }
 
 /// Gives the cluster the name and the join key of the new cards, so that their boards can join. A key that was replaced stays invalid.

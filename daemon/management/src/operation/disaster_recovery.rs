@@ -1,6 +1,8 @@
 //! The restore of a whole cluster on new boards.
 
-use model::{Hidden, Labels, NodeId, ServiceId, Timestamp, VolumeBackup};
+use model::{
+    AppSnapshot, BackupPlace, Hidden, Labels, NodeId, ServiceId, Timestamp, VolumeBackup, first_names,
+};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
@@ -26,9 +28,25 @@ pub struct RestoreClusterRequest {
     pub others: Vec<NodeId>,
     /// The data disks that are plugged into these boards. Their volumes need no backup.
     pub disks: Vec<String>,
+    /// True if the saved store is to replace that of a cluster which was restored before.
+    pub start_over: bool,
 }
 
-/// The operation with which a restored store begins.
+/// What a [`RestoreClusterRequest`] would do.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct RestoreClusterPlan {
+    /// True if the saved store would replace the board's. Otherwise the running cluster only gets what it lacks.
+    pub replaces_store: bool,
+    /// False if no data is missing, or a restore is under way, which the request would only follow.
+    pub needs_consent: bool,
+    /// What the user has to know beforehand, such as the newer backups that are passed over.
+    pub notes: Vec<String>,
+}
+
+/// The operation with which a restored store begins, or that brings back what a running cluster still lacks.
+#[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
@@ -40,6 +58,11 @@ pub struct RestoreCluster {
     pub boards: Vec<String>,
     /// As in [`RestoreClusterRequest::disks`].
     pub disks: Vec<String>,
+    /// The place that has the backups.
+    #[serde(skip_serializing_if = "BackupPlace::is_first")]
+    pub place: BackupPlace,
+    /// What a running cluster lacks.
+    pub rest: Option<Box<Recovery>>,
 }
 
 /// What a cluster's restore has yet to do.
@@ -51,10 +74,14 @@ pub struct Recovery {
     pub boards: Vec<OldBoard>,
     /// The images to load.
     pub images: Vec<LostImage>,
+    /// The images that could not be loaded, for the next restore.
+    pub failed_images: Vec<LostImage>,
     /// The copies of volumes to restore, in order.
     pub volumes: Vec<LostVolume>,
     /// The apps that wait for their data.
     pub apps: Vec<String>,
+    /// The other apps that need their new boards. They are not started.
+    pub other_apps: Vec<String>,
     /// The bytes that new volumes may take on each new board.
     pub rooms: BTreeMap<NodeId, u64>,
     /// The board that continues each old board's part of an app: the app, the old board, the new one.
@@ -65,6 +92,44 @@ pub struct Recovery {
     pub missing: Vec<String>,
     /// True if a backup could not be restored.
     pub has_failed: bool,
+}
+
+impl Recovery {
+    /// True if nothing is left to restore.
+    pub fn is_done(&self) -> bool {
+        self.volumes.is_empty()
+            && self.images.is_empty()
+            && self.containers.is_empty()
+            && self.boards.is_empty()
+    }
+
+    /// The notes on newer backups that are passed over.
+    pub fn offers(&self) -> Vec<String> {
+        self.volumes.iter().filter_map(|one| one.offer.clone()).collect()
+    }
+
+    /// Tells the user of a running cluster what a restore does.
+    pub fn summary(&self) -> Vec<String> {
+        let volumes = self.volumes.iter().map(|one| format!("volume {}", one.name));
+        let images = self.images.iter().map(|one| format!("image {}", one.name));
+        let started = (!self.containers.is_empty()).then(|| "containers that were not started".to_owned());
+        let all = Vec::from_iter(volumes.chain(images).chain(started));
+        let rest = match all.is_empty() {
+            true if !self.boards.is_empty() => "No volume or image is missing.".to_owned(),
+            true if self.missing.is_empty() => "Nothing is missing.".to_owned(),
+            true => "Nothing is missing that these backups can bring back.".to_owned(),
+            false => format!("Only what is missing comes back: {}.", first_names(&all)),
+        };
+        let kept = "This cluster is running already: its settings, its running boards and their volumes stay as they are.";
+        let old = Vec::from_iter(self.boards.iter().map(|one| one.name.clone()));
+        let old = (!old.is_empty()).then(|| {
+            format!(
+                "These boards count as lost, and are removed once their containers are back: {}.",
+                first_names(&old)
+            )
+        });
+        [kept.to_owned(), rest].into_iter().chain(old).collect()
+    }
 }
 
 /// A board of the saved cluster.
@@ -105,6 +170,8 @@ pub struct LostImage {
 pub struct LostVolume {
     /// Its name.
     pub name: String,
+    /// Its name in the backup, if it was the anonymous volume of a service.
+    pub source: Option<String>,
     /// The board that had it.
     pub from: NodeId,
     /// The data disk that it was on.
@@ -117,4 +184,16 @@ pub struct LostVolume {
     pub backup: VolumeBackup,
     /// The board that gets it, once that is chosen.
     pub to: Option<NodeId>,
+    /// Its newer snapshots, until they are held.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub passed_over: Vec<AppSnapshot>,
+    /// The note that offers those to the user.
+    pub offer: Option<String>,
+}
+
+impl LostVolume {
+    /// True if its backup counts as the last backup of the volume with its name.
+    pub fn is_recorded(&self) -> bool {
+        !self.is_twin && self.source.is_none()
+    }
 }

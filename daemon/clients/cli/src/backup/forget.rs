@@ -10,8 +10,8 @@ use management::api;
 use model::Snapshot;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use workflows::backup::Settings;
 use workflows::backup::snapshots::{Listing, remove};
+use workflows::backup::{Settings, held};
 
 #[derive(Args)]
 pub(super) struct Forget {
@@ -114,6 +114,11 @@ pub(super) async fn run(api_client: &ApiClient, arguments: &Forget) -> anyhow::R
         )
         .await?;
     }
+    let removed = Vec::from_iter(places.iter().flat_map(|(_, chosen)| chosen));
+    held::release(api_client, |one| {
+        removed.iter().any(|gone| gone.id == one.snapshot)
+    })
+    .await?;
     println!("They are removed. The next scheduled backups free their space.");
     Ok(())
 }

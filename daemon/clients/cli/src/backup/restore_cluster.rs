@@ -1,4 +1,4 @@
-//! `bramble restore --cluster`: after the loss of all boards, brings a saved cluster back on new ones.
+//! `bramble restore --cluster`: after the loss of all boards, brings a saved cluster back on new ones. Repeated, it brings back what is still missing.
 
 use super::access::{S3Options, ask};
 use super::key::ask_key;
@@ -39,28 +39,39 @@ pub(super) async fn run(
     (place, s3): (&str, &S3Options),
     snapshot: Option<&str>,
     without: &[String],
+    start_over: bool,
 ) -> anyhow::Result<()> {
-    let mut settings = Settings::new(disaster_recovery::locate(api_client, place).await?, String::new());
+    let mut settings = Settings::new(disaster_recovery::find(api_client, place).await?, String::new());
     ask(api_client, &mut settings, s3).await?;
     settings.key = ask_key(&format!("Key of the backups at {}: ", settings.public_location()))?;
     let listing = snapshots(api_client, &settings).await?;
     print_states(&listing.snapshots);
     let state = disaster_recovery::choose(&listing.snapshots, snapshot)?;
-    if std::io::stdin().is_terminal() {
-        confirm(&format!(
-            "Restore {} on these boards? (--snapshot ID chooses another.)",
-            state.short_id()
-        ))?;
-    }
     show_progress("reading the cluster's backup");
     let choice = Choice {
         state,
         is_default: snapshot.is_none(),
         without,
+        start_over,
     };
-    let id = disaster_recovery::begin(api_client, &settings, choice, listing.cluster.as_ref()).await?;
+    let request = disaster_recovery::request(api_client, &settings, choice, listing.cluster.as_ref()).await?;
+    let plan = disaster_recovery::plan(api_client, &request).await?;
+    show_progress("");
+    for note in &plan.notes {
+        eprintln!("{note}");
+    }
+    if plan.needs_consent && std::io::stdin().is_terminal() {
+        confirm(&format!(
+            "Restore {}{} on these boards? (--snapshot ID chooses another.)",
+            if plan.replaces_store { "" } else { "the rest of " },
+            state.short_id()
+        ))?;
+    }
+    let id = disaster_recovery::begin(api_client, &request).await?;
     println!("The managers carry on if this command ends: see bramble operation follow {id}");
-    await_restart(api_client, &id).await?;
+    if plan.replaces_store {
+        await_restart(api_client, &id).await?;
+    }
     follow_to_success(api_client, &id).await.map(drop)
 }
 

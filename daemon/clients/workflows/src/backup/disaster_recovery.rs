@@ -3,12 +3,19 @@
 use super::{Settings, Snapshot};
 use anyhow::{Context as _, bail, ensure};
 use client::ApiClient;
+use futures::future::join_all;
+use http::Method;
 use management::api;
-use management::{AppStatus, RestoreClusterRequest};
+use management::{AppStatus, RestoreClusterPlan, RestoreClusterRequest};
+use model::errdefs::Reason;
 use model::{
     CLUSTER_PATH, ClusterMark, DiskAction, DiskList, DiskState, Hidden, Node, NodeState, OperationId,
-    SnapshotTag, cluster_marks, cluster_of, first_names,
+    SnapshotTag, cluster_marks, cluster_of, first_names, percent_encoded,
 };
+use std::time::Duration;
+
+/// For a board to look for a repository: a disk may have to be mounted, or spin up.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The saved states of all clusters in a repository, the newest first.
 pub fn states(all: &[Snapshot]) -> Vec<&Snapshot> {
@@ -67,10 +74,7 @@ pub fn choose<'a>(all: &'a [Snapshot], id: Option<&str>) -> anyhow::Result<&'a S
 /// # Errors
 /// If no board has that disk.
 pub async fn locate(api_client: &ApiClient, location: &str) -> anyhow::Result<String> {
-    let is_on_board = !["rest:", "s3:", "sftp:"]
-        .iter()
-        .any(|scheme| location.starts_with(scheme));
-    let Some(name) = model::disk_of_path(location).filter(|_| is_on_board) else {
+    let Some(name) = model::disk_of_path(location).filter(|_| board_and_folder(location).is_some()) else {
         return Ok(location.to_owned());
     };
     let find = async || {
@@ -98,6 +102,62 @@ pub async fn locate(api_client: &ApiClient, location: &str) -> anyhow::Result<St
     ))
 }
 
+/// The board that a location names, if any, and its folder; none of a server.
+fn board_and_folder(location: &str) -> Option<(Option<&str>, &str)> {
+    let location = location.trim();
+    if location.starts_with('/') {
+        return Some((None, location));
+    }
+    let (board, folder) = location.split_once(':')?;
+    let is_server = ["rest", "s3", "sftp"].contains(&board) || folder.starts_with("//");
+    (folder.starts_with('/') && !is_server).then_some((Some(board), folder))
+}
+
+/// The location of an existing repository. A folder may be on any of the new boards, whichever board the location names.
+///
+/// # Errors
+/// If no board has that folder or disk.
+pub async fn find(api_client: &ApiClient, location: &str) -> anyhow::Result<String> {
+    let location = locate(api_client, location).await?;
+    let Some((named, folder)) = board_and_folder(&location) else {
+        return Ok(location);
+    };
+    let has_repository = async |route: &str| {
+        let path = format!("/bramble/{route}/repository/{}/config", percent_encoded(folder));
+        let answer = tokio::time::timeout(SEARCH_TIMEOUT, api_client.ask(Method::GET, &path, None)).await;
+        matches!(answer, Ok(Ok(_)))
+    };
+    let is_here = has_repository("board").await;
+    if is_here && named.is_none() {
+        return Ok(location);
+    }
+    // A board whose cluster has no leader knows no other boards.
+    let mut nodes: Vec<Node> = api_client.get("/nodes").await.unwrap_or_default();
+    nodes.retain(|node| node.status.state == NodeState::Ready);
+    let routes = Vec::from_iter(nodes.iter().map(|node| format!("nodes/{}", node.id)));
+    let answers = join_all(routes.iter().map(|route| has_repository(route))).await;
+    let boards = Vec::from_iter(nodes.iter().map(|node| node.description.hostname.clone()));
+    let found = boards.iter().zip(answers).filter(|(_, has_it)| *has_it);
+    let found = Vec::from_iter(found.map(|(board, _)| board.clone()));
+    let is_named = |board: &&String| named == Some(board.as_str());
+    match (found.iter().find(is_named), found.as_slice()) {
+        (None, _) if is_here => Ok(folder.to_owned()),
+        (Some(board), _) | (None, [board]) => Ok(format!("{board}:{folder}")),
+        (None, []) => bail!(
+            "no board has backups in {folder} (asked: {}): plug in the disk, and wait until its board is in docker node ls",
+            if boards.is_empty() {
+                "this board".to_owned()
+            } else {
+                first_names(&boards)
+            }
+        ),
+        (None, [board, ..]) => bail!(
+            "several boards have backups in {folder} ({}): name one, as in {board}:{folder}",
+            first_names(&found)
+        ),
+    }
+}
+
 /// What a user has chosen.
 pub struct Choice<'a> {
     /// The state.
@@ -106,19 +166,48 @@ pub struct Choice<'a> {
     pub is_default: bool,
     /// The volumes to skip.
     pub without: &'a [String],
+    /// As in [`RestoreClusterRequest::start_over`].
+    pub start_over: bool,
+}
+
+/// Asks the client's board what [`begin`] would do.
+///
+/// # Errors
+/// If the state can't be restored on these boards.
+pub async fn plan(
+    api_client: &ApiClient,
+    request: &RestoreClusterRequest,
+) -> anyhow::Result<RestoreClusterPlan> {
+    match api_client.call(api::plan_cluster_restore(request)).await {
+        // A board of an earlier release always replaces its store.
+        Err(error) if error.is(Reason::UnknownRoute) => Ok(RestoreClusterPlan {
+            replaces_store: true,
+            needs_consent: true,
+            notes: Vec::new(),
+        }),
+        planned => Ok(planned?),
+    }
 }
 
 /// Makes the client's board the manager of the saved cluster, and has the other boards join it. The board's daemon restarts, and then
-/// runs the operation whose ID this returns. `current`: the cluster that the boards are in now.
+/// runs the operation whose ID this returns. If the saved cluster is running, the operation only brings back what it lacks.
 ///
 /// # Errors
 /// If the state can't be restored on these boards. Nothing is changed then.
-pub async fn begin(
+pub async fn begin(api_client: &ApiClient, request: &RestoreClusterRequest) -> anyhow::Result<OperationId> {
+    api_client.work(api::restore_cluster(request)).await
+}
+
+/// The request for [`plan`] and [`begin`]. `current`: the cluster that the boards are in now.
+///
+/// # Errors
+/// If the restore would end apps of these boards.
+pub async fn request(
     api_client: &ApiClient,
     settings: &Settings,
     choice: Choice<'_>,
     current: Option<&ClusterMark>,
-) -> anyhow::Result<OperationId> {
+) -> anyhow::Result<RestoreClusterRequest> {
     let mut nodes: Vec<Node> = api_client.get("/nodes").await.unwrap_or_default();
     // The boards of the saved cluster itself find their restored manager.
     let is_other = current.is_some_and(|cluster| !cluster.made(choice.state));
@@ -141,7 +230,7 @@ pub async fn begin(
         .disks
         .into_iter()
         .filter(|disk| matches!(disk.state, DiskState::InUse | DiskState::OtherCluster));
-    let request = RestoreClusterRequest {
+    Ok(RestoreClusterRequest {
         repository: settings.repository.clone(),
         key: Hidden::new(settings.key.clone()),
         access: Hidden::new(settings.access.clone()),
@@ -150,8 +239,8 @@ pub async fn begin(
         without: choice.without.to_vec(),
         others: nodes.into_iter().map(|node| node.id).collect(),
         disks: disks.filter_map(|disk| disk.name).collect(),
-    };
-    api_client.work(api::restore_cluster(&request)).await
+        start_over: choice.start_over,
+    })
 }
 
 #[cfg(test)]
@@ -173,6 +262,24 @@ mod tests {
             path: CLUSTER_PATH.to_owned(),
             tags: tags.collect(),
             ..Snapshot::default()
+        }
+    }
+
+    #[test]
+    fn only_folders_are_looked_for_on_the_boards() {
+        assert_eq!(board_and_folder("/mnt/a:b"), Some((None, "/mnt/a:b")));
+        assert_eq!(
+            board_and_folder("home-3:/mnt/usb"),
+            Some((Some("home-3"), "/mnt/usb"))
+        );
+        for other in [
+            "sftp:nas:/b",
+            "sftp://nas//b",
+            "rest:http://nas/",
+            "https://nas/",
+            "backups",
+        ] {
+            assert_eq!(board_and_folder(other), None, "{other}");
         }
     }
 

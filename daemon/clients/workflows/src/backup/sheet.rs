@@ -40,14 +40,20 @@ pub async fn read(api_client: &ApiClient) -> anyhow::Result<Sheet> {
             )
         }));
     }
-    let steps = vec![
+    let mut steps = vec![
         "Write new cards with Bramble's image. Use the boards' old names if you can, and one cluster name and join key for all.".to_owned(),
         "Plug in the disk with the backups, and any data disk that is left. Switch on all boards, old ones too.".to_owned(),
         format!(
-            "On the page, open Backups, and enter the place and the key. Or type on a board: bramble restore --cluster {}",
+            "On the page, open Backups, and enter the place and the key. Or type on any board: bramble restore --cluster {}",
             first.public_location()
         ),
     ];
+    steps.extend(places.get(1).map(|second| {
+        format!(
+            "If that place is lost too, use the second place in the same way: bramble restore --cluster {}",
+            second.public_location()
+        )
+    }));
     Ok(Sheet {
         facts,
         key: first.key.clone(),

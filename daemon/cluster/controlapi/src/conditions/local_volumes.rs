@@ -63,6 +63,28 @@ fn runs_on_several_boards(service: &Service) -> bool {
     service.spec.is_global() || service.spec.replicas().is_some_and(|replicas| replicas > 1)
 }
 
+/// True of a copy whose files no board can reach now.
+fn is_lost(cluster: &ClusterView, copy: &LocalCopy) -> bool {
+    copy.is_unavailable() || cluster.is_gone(&copy.node)
+}
+
+/// A copy's board as commands name it. A new board may have the name of a lost one, so the node's ID tells those apart.
+fn board_of<'v>(volume: &LocalVolume, copy: &'v LocalCopy) -> &'v str {
+    let is_namesake = |other: &LocalCopy| other.node != copy.node && other.board == copy.board;
+    match volume.copies.iter().any(is_namesake) {
+        true => copy.node.as_str(),
+        false => &copy.board,
+    }
+}
+
+/// The same for messages.
+fn board_in_words(volume: &LocalVolume, copy: &LocalCopy) -> String {
+    match board_of(volume, copy) {
+        board if board == copy.board => board.to_owned(),
+        node => format!("{} (node {node})", copy.board),
+    }
+}
+
 fn twins(cluster: &ClusterView, volume: &LocalVolume) -> Option<Condition> {
     let (name, primary) = (&volume.name, volume.primary().filter(|_| !volume.is_folder())?);
     let is_twin = |copy: &&LocalCopy| {
@@ -70,9 +92,10 @@ fn twins(cluster: &ClusterView, volume: &LocalVolume) -> Option<Condition> {
             && !copy.is_superseded
             && has_files(copy)
             && cluster.view.node(&copy.node).is_some()
+            && !(copy.board == primary.board && cluster.is_gone(&copy.node))
     };
     let twins: Vec<&LocalCopy> = volume.copies.iter().filter(is_twin).collect();
-    let board = &twins.first()?.board;
+    let board = board_of(volume, twins.first()?);
     let services = cluster.view.services();
     let users: Vec<_> = services
         .filter(|service| service.spec.task_template.mounts_volume(name))
@@ -82,16 +105,21 @@ fn twins(cluster: &ClusterView, volume: &LocalVolume) -> Option<Condition> {
     if is_unbound || users.iter().any(|service| runs_on_several_boards(service)) {
         return None;
     }
-    let boards: Vec<String> = twins.iter().map(|copy| copy.board.clone()).collect();
-    let message = format!(
-        "the volume is on {}, but a different volume with the same name exists on {}",
-        primary.board,
-        first_names(&boards)
-    );
-    let advice = format!(
-        "\"docker volume rm {board}/{name}\" removes the files on {board}, \"bramble volume use {name} {board}\" switches the \
-         volume to them"
-    );
+    let boards: Vec<String> = twins.iter().map(|copy| board_in_words(volume, copy)).collect();
+    let (own, others) = (board_in_words(volume, primary), first_names(&boards));
+    let switch = format!("\"bramble volume use {name} {board}\" switches the volume to them");
+    let (message, advice) = match is_lost(cluster, primary) {
+        true => (
+            format!(
+                "the volume's files on {own} can't be reached, but {others} has files under the same name"
+            ),
+            format!("keep these files, as they may be the only ones: {switch}"),
+        ),
+        false => (
+            format!("the volume is on {own}, but a different volume with the same name exists on {others}"),
+            format!("\"docker volume rm {board}/{name}\" removes the files on {board}, {switch}"),
+        ),
+    };
     let since = twins
         .iter()
         .filter_map(|copy| copy.created_at)
@@ -111,19 +139,22 @@ fn superseded(cluster: &ClusterView, volume: &LocalVolume, copy: &LocalCopy) -> 
     if !copy.is_superseded || !has_files(copy) || cluster.is_gone(&copy.node) {
         return None;
     }
-    let (name, board) = (&volume.name, &copy.board);
+    let (name, board, keeper) = (&volume.name, board_of(volume, copy), board_in_words(volume, copy));
     let message = match volume.primary() {
         Some(primary) => format!(
-            "{board} keeps files that were superseded by those on {}",
-            primary.board
+            "{keeper} keeps files that were superseded by those on {}",
+            board_in_words(volume, primary)
         ),
-        None => format!("{board} keeps old files of the volume that the cluster no longer uses"),
+        None => format!("{keeper} keeps old files of the volume that the cluster no longer uses"),
     };
     let go_back = format!("\"bramble volume use {name} {board}\" switches back to them");
     let condition = Condition::new(ConditionKind::VolumeSuperseded, message);
     Some(match volume.is_folder() {
         // Bramble never removes a folder of a board, and does not learn when a user has.
         true => condition.with_severity(Severity::Hint).advise(go_back),
+        false if volume.primary().is_some_and(|primary| is_lost(cluster, primary)) => {
+            condition.advise(go_back)
+        }
         false => condition.advise(format!(
             "\"docker volume rm {board}/{name}\" removes them, {go_back}"
         )),

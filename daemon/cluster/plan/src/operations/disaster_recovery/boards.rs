@@ -29,20 +29,23 @@ fn is_named(old: &OldBoard, board: &str) -> bool {
 /// Gives each new board the labels and the services of the old board of its name, also long after the restore has ended.
 pub(in crate::operations) fn welcome(draft: &mut Draft<'_>) {
     let awaits = |one: &&Arc<Operation>| {
-        one.status
-            .recovery
-            .as_ref()
-            .is_some_and(|recovery| recovery.boards.iter().any(|old| !old.is_replaced))
+        let mut boards = one.status.recovery.iter().flat_map(|recovery| &recovery.boards);
+        boards.any(|old| !old.is_replaced || has_returned(draft, old))
     };
-    let Some(mut operation) = draft.operations().find(awaits).map(|one| Operation::clone(one)) else {
-        return;
-    };
+    for operation in Vec::from_iter(draft.operations().filter(awaits).map(|one| Operation::clone(one))) {
+        welcome_for(draft, operation);
+    }
+}
+
+fn has_returned(draft: &Draft<'_>, old: &OldBoard) -> bool {
+    draft
+        .node(&old.node)
+        .is_some_and(|node| node.status.state == NodeState::Ready)
+}
+
+fn welcome_for(draft: &mut Draft<'_>, mut operation: Operation) {
     let boards = &mut operation.status.recovery.get_or_insert_default().boards;
-    boards.retain(|old| {
-        draft
-            .node(&old.node)
-            .is_none_or(|node| node.status.state != NodeState::Ready)
-    });
+    boards.retain(|old| !has_returned(draft, old));
     for old in boards.iter_mut().filter(|old| !old.is_replaced) {
         let Some(new) = successor(draft, old).cloned() else {
             continue;
@@ -73,12 +76,10 @@ pub(super) fn release(draft: &mut Draft<'_>, recovery: &mut Recovery, name: &str
         let to = home
             .and_then(|(_, _, to)| draft.node(to))
             .or_else(|| successor(draft, &old));
-        let least_busy = || usable(draft).min_by_key(|node| draft.tasks_on(&node.id).count());
-        let Some(to) = to
-            .or_else(least_busy)
-            .filter(|_| is_gone(draft, &old.node))
-            .cloned()
-        else {
+        // A successor that is off needs no stand-in.
+        let stand_ins = usable(draft).filter(|_| !old.is_replaced);
+        let least_busy = stand_ins.min_by_key(|node| draft.tasks_on(&node.id).count());
+        let Some(to) = to.or(least_busy).filter(|_| is_gone(draft, &old.node)).cloned() else {
             continue;
         };
         for member in &members {
@@ -123,6 +124,12 @@ fn recreate(draft: &mut Draft<'_>, recovery: &mut Recovery, container: &Service,
     ) else {
         return;
     };
+    if let Some(volume) = awaited_volume(draft, container, old) {
+        return recovery.missing.push(format!(
+            "container {}, which waits for the volume {volume}: the old {} stays in the cluster until a repeated restore has brought back both",
+            container.spec.name, old.name
+        ));
+    }
     let Some(id) = moves::recreate(draft, &container.id, &from, to) else {
         return;
     };
@@ -138,10 +145,26 @@ fn recreate(draft: &mut Draft<'_>, recovery: &mut Recovery, container: &Service,
     }
 }
 
-/// The old nodes that have not returned.
+/// A container's volume that has a backup, and is not back. Unlike a task, a container would start on an empty volume.
+fn awaited_volume(draft: &Draft<'_>, container: &Service, old: &OldBoard) -> Option<String> {
+    let names = container.spec.task_template.volumes();
+    let mut volumes = names.filter_map(|name| draft.local_volume(name));
+    let awaited = volumes.find(|volume| {
+        volume.last_backup.is_some() && volume.primary().is_some_and(|copy| copy.node == old.node)
+    });
+    awaited.map(|volume| volume.name.clone())
+}
+
+/// The old nodes that have not returned. A node that still has containers stays, as they would be removed with it.
 pub(super) fn lost_nodes(draft: &Draft<'_>, recovery: &Recovery) -> Vec<NodeId> {
+    let has_containers = |node: &NodeId| {
+        let mut services = draft
+            .tasks_on(node)
+            .filter_map(|task| draft.service(&task.service_id));
+        services.any(|service| service.standalone.as_ref().is_some_and(|own| !own.auto_remove))
+    };
     let old = recovery.boards.iter().map(|old| &old.node);
-    old.filter(|node| draft.node(node).is_some() && is_gone(draft, node))
+    old.filter(|node| draft.node(node).is_some() && is_gone(draft, node) && !has_containers(node))
         .cloned()
         .collect()
 }

@@ -5,18 +5,23 @@
 //!    → restoring: each volume is a part, and an app starts when it has all of its own → the old nodes are removed
 //! ```
 //! A failure stops nothing: it goes to the list of what did not come back, and the programs concerned wait for their data.
+//! A [`repetition`] runs the same phases on the running cluster, for what is still missing.
 
+mod anonymous;
 pub(super) mod boards;
+mod chooser;
 mod inventory;
 mod placement;
+pub(super) mod repetition;
 mod store;
 
 pub use placement::place_volumes;
+pub use repetition::{RecoveryWay, RestoringBoard, complete_recovery};
 pub use store::{RecoveryInput, prepare_recovery};
 
 use super::apps::{begin_part, enter};
 use super::backups::records;
-use super::{Failure, Next, Outcome, add_note, lost_volumes, present, unfinished_restores};
+use super::{Failure, Next, Outcome, add_note, lost_volumes, passed_over, present, unfinished_restores};
 use crate::apps::{self, data::is_gone};
 use crate::constraint_enforcer::can_hold;
 use crate::draft::Draft;
@@ -26,7 +31,7 @@ use management::{
     Action, BackupStep, FailureKind, LostImage, LostVolume, Operation, OperationSpec, OperationState, Phase,
     Recovery, Restore, RestoreCluster, RestoreLost, Step,
 };
-use model::{Contents, LocalCopy, NodeId, NodeState, size_in_words};
+use model::{BackupPlace, Contents, LocalCopy, NodeId, NodeState, size_in_words};
 use std::collections::BTreeMap;
 
 /// For the new boards to join, and for their data disks to be checked.
@@ -38,6 +43,10 @@ pub(super) fn next(
     spec: &RestoreCluster,
     outcome: Option<Outcome>,
 ) -> Next {
+    if let Some(rest) = spec.rest.as_ref().filter(|_| operation.status.recovery.is_none()) {
+        repetition::begin(draft, operation, rest);
+        operation.status.recovery = Some(rest.clone());
+    }
     let mut recovery = operation.status.recovery.take().unwrap_or_default();
     let next = advance(draft, operation, spec, &mut recovery, outcome);
     operation.status.recovery = Some(recovery);
@@ -72,12 +81,9 @@ fn advance(
             );
         }
         recovery.volumes.retain(|volume| !has_survived(draft, volume));
+        offer_newer_backups(draft, operation, recovery);
         // These volumes are lost, and with them any mixture that the saved store knew of.
-        let lost: Vec<String> = recovery
-            .volumes
-            .iter()
-            .map(|volume| volume.name.clone())
-            .collect();
+        let lost = Vec::from_iter(recovery.volumes.iter().map(|volume| volume.name.clone()));
         unfinished_restores::clear(draft, &lost);
         place(draft, recovery);
     }
@@ -92,13 +98,8 @@ fn advance(
     }
     if phase != Phase::Restoring {
         // Apps that were stopped stay so, but they need their new boards too.
-        let stopped = apps::all(draft)
-            .into_keys()
-            .filter(|name| !recovery.apps.contains(name));
-        stopped
-            .collect::<Vec<_>>()
-            .iter()
-            .for_each(|name| boards::release(draft, recovery, name));
+        let all = apps::all(draft).into_keys();
+        recovery.other_apps = all.filter(|name| !recovery.apps.contains(name)).collect();
         return Next::Phase(Phase::Restoring, None);
     }
     let is_restoring = restore_volumes(draft, operation, recovery);
@@ -112,6 +113,17 @@ fn advance(
             .map_or(Next::Wait, |_| Next::Phase(Phase::Restoring, None));
     }
     finish(draft, operation, recovery)
+}
+
+/// Holds the snapshots that are passed over, and names them before any volume is restored.
+fn offer_newer_backups(draft: &mut Draft<'_>, operation: &mut Operation, recovery: &mut Recovery) {
+    let place = operation.spec.backup_place();
+    for volume in &mut recovery.volumes {
+        if let Some(offer) = volume.offer.take() {
+            passed_over::hold(draft, &std::mem::take(&mut volume.passed_over), place);
+            add_note(&mut operation.status, offer);
+        }
+    }
 }
 
 /// True once the new boards have joined, and it is known which old ones have survived.
@@ -151,7 +163,10 @@ fn absorb(
             follow_image(draft, &image);
             add_note(&mut operation.status, format!("image {} is restored", image.name));
         }
-        Err(error) => fail(recovery, format!("image {}: {error}", image.name)),
+        Err(error) => {
+            fail(recovery, format!("image {}: {error}", image.name));
+            recovery.failed_images.push(image);
+        }
     }
 }
 
@@ -234,31 +249,8 @@ fn place(draft: &Draft<'_>, recovery: &mut Recovery) {
         &successor,
         &suitable,
     );
-    for volume in recovery
-        .volumes
-        .extract_if(.., |volume| volume.to.is_none())
-        .collect::<Vec<_>>()
-    {
-        let LostVolume {
-            name, from, backup, ..
-        } = volume;
-        let (board, size, id) = (
-            draft.node_name(&from),
-            size_in_words(backup.bytes),
-            backup.snapshot.get(..8).unwrap_or_default(),
-        );
-        let is_twin = recovery.volumes.iter().any(|other| other.name == name);
-        recovery.has_failed |= !is_twin;
-        let (reason, option) = match is_twin {
-            true => (
-                "another board's volume of that name is restored".to_owned(),
-                "--as NAME",
-            ),
-            false => (format!("no board has room for {size}"), "--board BOARD"),
-        };
-        recovery.missing.push(format!(
-            "volume {name} of {board}, as {reason}: bramble restore --volume {name} --snapshot {id} {option}"
-        ));
+    for volume in Vec::from_iter(recovery.volumes.extract_if(.., |volume| volume.to.is_none())) {
+        note_unplaced(draft, recovery, &volume);
     }
     let placed = recovery
         .volumes
@@ -274,11 +266,35 @@ fn place(draft: &Draft<'_>, recovery: &mut Recovery) {
     recovery.homes.dedup();
 }
 
+fn note_unplaced(draft: &Draft<'_>, recovery: &mut Recovery, volume: &LostVolume) {
+    let LostVolume {
+        name, from, backup, ..
+    } = volume;
+    let stored = draft.local_volume(name);
+    let board = stored.and_then(|stored| stored.copy_on(from));
+    let board = board.map_or_else(|| draft.node_name(from), |copy| copy.board.clone());
+    let is_there = |copy: &LocalCopy| copy.contents == Contents::Files && !is_gone(draft, &copy.node);
+    let has_namesake = recovery.volumes.iter().any(|other| other.name == *name)
+        || volume.is_twin && stored.is_some_and(|stored| stored.copies.iter().any(is_there));
+    if has_namesake {
+        let id = backup.snapshot.get(..8).unwrap_or_default();
+        return recovery.missing.push(format!(
+            "volume {name} of {board}, as another board's volume of that name is restored: bramble restore --volume {name} --snapshot {id} --as NAME"
+        ));
+    }
+    let size = size_in_words(backup.bytes);
+    fail(
+        recovery,
+        format!("volume {name} of {board}, as no board has room for {size}"),
+    );
+}
+
 /// Follows the restore of the first volume, and begins the next. False once none is left.
 fn restore_volumes(draft: &mut Draft<'_>, operation: &mut Operation, recovery: &mut Recovery) -> bool {
+    let place = operation.spec.backup_place();
     while let Some(volume) = recovery.volumes.first().cloned() {
         let outcome = match operation.current_part().map(|id| draft.operation(id).cloned()) {
-            None => match begin_part(draft, operation, part_for(draft, &volume)) {
+            None => match begin_part(draft, operation, part_for(draft, &volume, place)) {
                 Ok(()) => return true,
                 Err(error) => Err(error),
             },
@@ -292,25 +308,30 @@ fn restore_volumes(draft: &mut Draft<'_>, operation: &mut Operation, recovery: &
         };
         operation.status.parts = None;
         recovery.volumes.remove(0);
-        let LostVolume { name, backup, .. } = volume;
         match outcome {
-            Ok(()) => {
-                let time = backup.time.strftime("%Y-%m-%d %H:%M:%S UTC");
-                add_note(
-                    &mut operation.status,
-                    format!("{name} is restored, as it was at {time}"),
-                );
-                if !volume.is_twin {
-                    records::edit(draft, &name, |records| records[0] = Some(backup));
-                }
-            }
-            Err(error) => fail(recovery, format!("volume {name}: {error}")),
+            Ok(()) => note_restored(draft, operation, volume),
+            Err(error) => fail(recovery, format!("volume {}: {error}", volume.name)),
         }
     }
     false
 }
 
-fn part_for(draft: &Draft<'_>, volume: &LostVolume) -> OperationSpec {
+fn note_restored(draft: &mut Draft<'_>, operation: &mut Operation, volume: LostVolume) {
+    let (name, time) = (&volume.name, volume.backup.time.strftime("%Y-%m-%d %H:%M:%S UTC"));
+    let mut note = format!("{name} is restored, as it was at {time}");
+    if volume.source.is_some() {
+        note.push_str(". It was anonymous, and its service now mounts it by this name: name it in the service's file too");
+    }
+    add_note(&mut operation.status, note);
+    if volume.is_recorded() {
+        let place = operation.spec.backup_place();
+        records::edit(draft, name, |records| {
+            records[place as usize] = Some(volume.backup)
+        });
+    }
+}
+
+fn part_for(draft: &Draft<'_>, volume: &LostVolume, place: BackupPlace) -> OperationSpec {
     let (name, snapshot, node) = (
         volume.name.clone(),
         volume.backup.snapshot.clone(),
@@ -322,11 +343,13 @@ fn part_for(draft: &Draft<'_>, volume: &LostVolume) -> OperationSpec {
             lost: lost.id.clone(),
             snapshot,
             node,
+            place,
             ..RestoreLost::default()
         }),
         None => OperationSpec::Restore(Restore {
             snapshot,
-            source: name.clone(),
+            source: volume.source.clone().unwrap_or_else(|| name.clone()),
+            place,
             volume: name,
             node,
             instead_of: Some(volume.from.clone()),
@@ -335,12 +358,13 @@ fn part_for(draft: &Draft<'_>, volume: &LostVolume) -> OperationSpec {
     }
 }
 
-/// Starts the apps that wait for no volume.
+/// Gives the apps that wait for no volume their boards.
 fn release_apps(draft: &mut Draft<'_>, recovery: &mut Recovery) {
-    for name in recovery.apps.clone() {
+    for name in [recovery.apps.clone(), recovery.other_apps.clone()].concat() {
         if recovery.volumes.iter().all(|volume| !volume.apps.contains(&name)) {
             boards::release(draft, recovery, &name);
             recovery.apps.retain(|other| *other != name);
+            recovery.other_apps.retain(|other| *other != name);
         }
     }
 }
@@ -350,6 +374,9 @@ fn finish(draft: &Draft<'_>, operation: &mut Operation, recovery: &mut Recovery)
         add_note(&mut operation.status, format!("not back: {text}"));
     }
     if recovery.has_failed {
+        let advice =
+            "Remove the cause, and repeat bramble restore --cluster: it brings back only what is missing.";
+        add_note(&mut operation.status, advice.to_owned());
         Failure::new(FailureKind::MissingData, "some backups could not be restored")
             .record(&mut operation.status);
     }
@@ -366,10 +393,12 @@ fn finish(draft: &Draft<'_>, operation: &mut Operation, recovery: &mut Recovery)
 
 /// A user has cancelled the restore. The apps start, and wait for the volumes that they lack.
 pub(super) fn undo(draft: &mut Draft<'_>, operation: &mut Operation) {
-    let recovery = operation.status.recovery.get_or_insert_default();
+    let mut recovery = operation.status.recovery.take().unwrap_or_default();
+    offer_newer_backups(draft, operation, &mut recovery);
     for name in std::mem::take(&mut recovery.apps) {
         let mut app = draft.app(&name);
         app.spec.is_stopped = false;
         draft.set_app(app);
     }
+    operation.status.recovery = Some(recovery);
 }

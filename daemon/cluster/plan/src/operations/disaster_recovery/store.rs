@@ -121,7 +121,7 @@ pub fn prepare_recovery(
     Some(changes)
 }
 
-fn old_board(node: &Node, id: NodeId) -> OldBoard {
+pub(super) fn old_board(node: &Node, id: NodeId) -> OldBoard {
     let mut labels = node.spec.labels.clone();
     labels.remove(model::UPDATING);
     OldBoard {

@@ -1,0 +1,133 @@
+//! Snapshots that a restore has passed over. They are not pruned until the owner has restored or released them.
+
+use crate::settings::Value;
+use crate::{AppSnapshot, BackupPlace};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The snapshots that are held at one time.
+const MAX_HELD: usize = 128;
+
+/// A snapshot that is held.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct HeldSnapshot {
+    /// The snapshot.
+    pub backup: AppSnapshot,
+    /// The ID of its repository, which may become the other place; empty if no board had reported that ID.
+    pub repository: String,
+}
+
+/// All snapshots that are held, the oldest first.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HeldSnapshots(pub Vec<HeldSnapshot>);
+
+impl HeldSnapshots {
+    /// Holds more snapshots. At the limit, the volume with the most snapshots loses its oldest.
+    pub fn add(&mut self, snapshots: &[AppSnapshot], repository: &str) {
+        for backup in snapshots {
+            if self.0.iter().all(|held| held.backup.snapshot != backup.snapshot) {
+                self.0.push(HeldSnapshot {
+                    backup: backup.clone(),
+                    repository: repository.to_owned(),
+                });
+            }
+        }
+        self.0.sort_by_key(|held| held.backup.time);
+        while self.0.len() > MAX_HELD {
+            let count = |volume: &str| self.0.iter().filter(|held| held.backup.volume == volume).count();
+            let oldest = (0..self.0.len())
+                .rev()
+                .max_by_key(|at| count(&self.0[*at].backup.volume));
+            self.0.remove(oldest.unwrap_or_default());
+        }
+    }
+
+    /// Ends the hold of a snapshot that was restored, and of its volume's older snapshots.
+    pub fn release(&mut self, snapshot: &str) {
+        let Some(at) = self.0.iter().position(|held| held.backup.snapshot == snapshot) else {
+            return;
+        };
+        let newer = self.0.split_off(at + 1);
+        let volume = self.0[at].backup.volume.clone();
+        self.0.retain(|held| held.backup.volume != volume);
+        self.0.extend(newer);
+    }
+
+    /// The value of the setting, which is removed with the last hold.
+    pub fn into_setting(self) -> Option<Self> {
+        (!self.0.is_empty()).then_some(self)
+    }
+}
+
+impl fmt::Display for HeldSnapshots {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&serde_json::to_string(&self.0).map_err(|_| fmt::Error)?)
+    }
+}
+
+impl Value for HeldSnapshots {
+    const ALLOWED: &'static str = "a list of snapshots in JSON";
+
+    fn parse(text: &str) -> Option<Self> {
+        let mut all: Vec<HeldSnapshot> = serde_json::from_str(text).ok()?;
+        all.truncate(MAX_HELD);
+        Some(Self(all))
+    }
+}
+
+impl AppSnapshot {
+    /// The command that restores the snapshot beside its volume.
+    pub fn restore_command(&self, place: BackupPlace) -> String {
+        format!(
+            "bramble restore{} --volume {} --snapshot {} --as {}-newer",
+            if place.is_first() { "" } else { " --second" },
+            self.source.as_ref().unwrap_or(&self.volume),
+            self.snapshot.get(..8).unwrap_or(&self.snapshot),
+            self.volume
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Timestamp;
+
+    fn snapshot(volume: &str, second: i64) -> AppSnapshot {
+        AppSnapshot {
+            volume: volume.to_owned(),
+            snapshot: format!("{volume}{second}"),
+            time: Timestamp::from_second(second).unwrap(),
+            ..AppSnapshot::default()
+        }
+    }
+
+    fn ids(held: &HeldSnapshots) -> Vec<&str> {
+        held.0.iter().map(|one| one.backup.snapshot.as_str()).collect()
+    }
+
+    #[test]
+    fn a_restored_snapshot_is_released_with_the_older_ones_of_its_volume() {
+        let mut held = HeldSnapshots::default();
+        let all = [("a", 3), ("a", 1), ("b", 1), ("a", 2), ("a", 2)];
+        held.add(&all.map(|(volume, second)| snapshot(volume, second)), "usb");
+        assert_eq!(HeldSnapshots::parse(&held.to_string()), Some(held.clone()));
+        held.release("other");
+        assert_eq!(ids(&held), ["a1", "b1", "a2", "a3"]);
+        held.release("a2");
+        assert_eq!(ids(&held), ["b1", "a3"]);
+    }
+
+    #[test]
+    fn many_snapshots_of_one_volume_push_out_no_other_volume() {
+        let mut held = HeldSnapshots::default();
+        held.add(&[snapshot("b", 0)], "usb");
+        held.add(
+            &Vec::from_iter((1..=200).map(|second| snapshot("a", second))),
+            "usb",
+        );
+        let ids = ids(&held);
+        assert_eq!((ids.len(), ids[0], ids[1]), (MAX_HELD, "b0", "a74"));
+    }
+}
