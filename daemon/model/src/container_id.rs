@@ -14,6 +14,11 @@ pub fn container_id(task: &TaskId) -> String {
         .collect()
 }
 
+/// The name of the anonymous volume that a container has at a path.
+pub fn anonymous_volume_name(container: &str, target: &str) -> String {
+    container_id(&format!("{container} {target}").as_str().into())
+}
+
 /// True if a name is the short form of some container's id: 12 hexadecimal digits.
 pub fn is_short_id(name: &str) -> bool {
     name.len() == SHORT && name.bytes().all(|byte| byte.is_ascii_hexdigit())

@@ -164,7 +164,7 @@ fn backups_say_what_they_are_worth() -> Result<()> {
     let repository = Repository::init(lab, board)?;
     // The copy of a rehearsal finds the file `seen`.
     let program = format!(
-        "[ -e /data/broken ] && exit 3; [ -e /data/seen ] && wget -T 2 -O- {}:2378 && exit 4; touch /data/seen; sleep 1000",
+        "[ -e /data/broken ] && echo the index is broken && exit 3; [ -e /data/seen ] && wget -T 2 -O- {}:2378 && exit 4; touch /data/seen; sleep 1000",
         board.address()
     );
     let create = "service create -d --init --name notes --mount source=notes,target=/data --label bramble.update=off --label bramble.update.healthy_time=4s \
@@ -179,6 +179,12 @@ fn backups_say_what_they_are_worth() -> Result<()> {
     command(board, "backup").ok()?;
     lab.part("a failed dump", || failed_dump_is_marked(board, &repository))?;
     lab.part("rehearsals", || rehearsals_tell_the_truth(lab, board))?;
+    lab.part("what a copy gets", || {
+        copy_gets_anonymous_volumes_and_no_privileges(lab, board)
+    })?;
+    lab.part("what a copy lacks", || {
+        missing_folder_is_no_fault_of_the_backup(lab, board)
+    })?;
     lab.part("a second place", || second_place_has_all_too(lab, board))?;
     lab.part("forgetting", || {
         removed_volume_is_forgotten(lab, board, &repository)
@@ -218,7 +224,11 @@ fn rehearsals_tell_the_truth(lab: &Lab, board: &Board) -> Result<()> {
     let rehearse = || command(board, "backup rehearse notes");
     with_volume(board, "notes", "touch /data/broken")?;
     command(board, "backup notes").ok()?;
-    contains(&rehearse().fails()?, "notes did not become healthy")?;
+    let said = rehearse();
+    contains(&said.stdout, "notes | the index is broken")?;
+    let error = said.fails()?;
+    contains(&error, "notes did not become healthy")?;
+    contains(&error, "non-zero exit (3)")?;
     condition(lab, board, "rehearsal-failed", true)?;
     with_volume(board, "notes", "rm /data/broken")?;
     command(board, "backup notes").ok()?;
@@ -232,6 +242,54 @@ fn rehearsals_tell_the_truth(lab: &Lab, board: &Board) -> Result<()> {
         until(lab, board, list, |said| !said.contains("rehearsal"))?;
     }
     Ok(())
+}
+
+/// Runs a service with short times for its rehearsals.
+fn create_rehearsed(lab: &Lab, board: &Board, name: &str, rest: &str, program: &str) -> Result<()> {
+    let create = format!(
+        "service create -d --init --name {name} --label bramble.update=off --label bramble.update.healthy_time=4s \
+         --label bramble.start_limit=15s {rest} sh -c"
+    );
+    insist(lab, board, &words_with(&create, program))?;
+    settled(lab, board, name, 1).map(drop)
+}
+
+/// Only the original has `CAP_SYS_ADMIN`, bit 21, and writes the rows. Any other program ends unless it finds them.
+fn copy_gets_anonymous_volumes_and_no_privileges(lab: &Lab, board: &Board) -> Result<()> {
+    script(
+        board,
+        "set -e; id=$(docker create busybox true); docker export $id | docker import -c 'VOLUME /db' - ledger:1; docker rm $id",
+    )?;
+    let program = "if [ $((0x$(awk '/CapEff/ {print $2}' /proc/self/status) >> 21 & 1)) = 1 ]; then [ ! -e /db/rows ] && echo precious >/db/rows; \
+                   else grep precious /db/rows; fi && exec sleep 1000";
+    create_rehearsed(lab, board, "ledger", "--cap-add SYS_ADMIN ledger:1", program)?;
+    command(board, "backup ledger").ok()?;
+    contains(&command(board, "app show ledger").ok()?, "/db of ledger")?;
+    contains(
+        &command(board, "backup rehearse ledger").ok()?,
+        "without the capability SYS_ADMIN",
+    )?;
+    docker(board, "service rm ledger").map(drop)
+}
+
+fn missing_folder_is_no_fault_of_the_backup(lab: &Lab, board: &Board) -> Result<()> {
+    let folder = lab.name().dir().join("pictures");
+    std::fs::create_dir_all(&folder)?;
+    std::fs::write(folder.join("marker"), "")?;
+    let mounts = format!(
+        "--mount source=album,target=/db --mount type=bind,source={},target=/pictures busybox",
+        folder.display()
+    );
+    let program = "touch /db/index; cat /pictures/marker && exec sleep 1000";
+    create_rehearsed(lab, board, "album", &mounts, program)?;
+    command(board, "backup album").ok()?;
+    let said = command(board, "backup rehearse album");
+    contains(&said.stdout, "album | cat: can't open")?;
+    let error = said.fails()?;
+    contains(&error, &format!("without the folder {}", folder.display()))?;
+    contains(&error, "bramble.backup.rehearse")?;
+    condition(lab, board, "rehearsal-failed", false)?;
+    docker(board, "service rm album").map(drop)
 }
 
 fn second_place_has_all_too(lab: &Lab, board: &Board) -> Result<()> {

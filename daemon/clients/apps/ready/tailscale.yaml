@@ -17,6 +17,8 @@ services:
     labels:
       # The devices would lose their connections during the pause.
       bramble.backup.pause: "false"
+      # It is healthy only while it reaches Tailscale's servers.
+      bramble.backup.rehearse: "false"
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:9002/healthz"]
       timeout: 20s

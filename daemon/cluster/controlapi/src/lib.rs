@@ -44,6 +44,7 @@ pub mod history;
 pub mod image_names;
 pub mod key_rotation;
 pub mod last_known;
+pub mod last_lines;
 pub mod leader_steps;
 pub mod local_volumes;
 mod name_conflict;

@@ -18,6 +18,15 @@ use server::backend::Stream;
 use server::backend::backups::{BackupAction, BackupRequest, Barrier};
 use server::peers::{Target, calls};
 
+/// True if a board has fallen short, or has ended early. A board that was asked only for anonymous volumes may have none.
+fn falls_short(reached: &[Option<Barrier>], answers: &[Answer<'_>], shares: &[(Node, &Save)]) -> bool {
+    let mut boards = reached.iter().zip(answers).zip(shares);
+    boards.any(|((barrier, answer), (_, share))| match barrier {
+        Some(barrier) => barrier.falls_short,
+        None => !share.may_be_empty || answer.has_volumes(),
+    })
+}
+
 impl Backend {
     /// Runs a step's jobs; without a node, on this board or on those that the step names.
     pub(crate) async fn lead_backup_step(
@@ -126,9 +135,7 @@ impl Backend {
             let outcome = Barrier {
                 number: first.number,
                 has_changed: reached.iter().flatten().any(|board| board.has_changed),
-                falls_short: reached
-                    .iter()
-                    .any(|board| board.is_none_or(|board| board.falls_short)),
+                falls_short: falls_short(&reached, &answers, shares),
             };
             let request = BackupRequest {
                 action: BackupAction::ReleaseBarrier,

@@ -26,6 +26,7 @@ pub(super) struct SavingVolumes {
     users: Users,
     barriers: Barriers,
     images: images::Images,
+    volumes: volumes::Volumes,
 }
 
 impl Backend {
@@ -61,6 +62,7 @@ impl Backend {
             users: self.users_of_volumes(),
             barriers: self.barriers.clone(),
             images: self.runtime.images().clone(),
+            volumes: self.runtime.volumes().clone(),
         })
     }
 }
@@ -73,10 +75,14 @@ impl SavingVolumes {
             lines
                 .send(&json!({ "id": names.first(), "status": "Saving" }))
                 .await?;
+            let (volumes, own) = (self.volumes.clone(), names.clone());
+            let emptied = run_blocking(move || own.iter().for_each(|name| volumes.empty_trash_beside(name)));
+            emptied.await.map_err(|error| error.to_string())?;
             if let Err(error) = Box::pin(self.save(group, &names, lines)).await {
                 tracing::warn!(volumes = ?names, %error, "saving volumes failed");
-                for name in &names {
-                    lines.send(&json!({ "id": name, "error": error })).await?;
+                for member in group {
+                    let line = json!({ "id": member.name, "error": error, "mounted": member.mounted });
+                    lines.send(&line).await?;
                 }
             }
         }
@@ -136,8 +142,11 @@ impl SavingVolumes {
                 .send(&json!({ "id": names.first(), "error": problem }))
                 .await?;
         }
-        for (name, saved) in names.iter().zip(outcome.saved?) {
-            lines.send(&json!({ "id": name, "aux": saved, "pausedSeconds": outcome.pause.map(|pause| pause.as_secs_f64()) })).await?;
+        let pause = outcome.pause.map(|pause| pause.as_secs_f64());
+        for (member, saved) in group.iter().zip(outcome.saved?) {
+            let line =
+                json!({ "id": member.name, "aux": saved, "pausedSeconds": pause, "mounted": member.mounted });
+            lines.send(&line).await?;
         }
         Ok(())
     }

@@ -2,11 +2,12 @@
 
 use controlapi::app_removal::is_stopping;
 use controlapi::leader_steps::requests;
-use controlapi::{ClusterView, Request};
+use controlapi::{ClusterView, Request, last_lines};
+use futures::StreamExt as _;
 use management::{Action, Operation, StepOutput};
 use manager::Manager;
-use model::ServiceId;
 use model::errdefs::Reason;
+use model::{LogOptions, LogSelector, ServiceId, TaskId};
 use server::Error;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -14,6 +15,8 @@ use tokio::time::{Instant, sleep};
 /// How long an app's removal waits for one container. The board continues to stop it afterwards.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a rehearsal's clean-up waits for the log of its failed task.
+const LOG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Performs a step that names no board.
 pub(super) async fn perform(
@@ -22,6 +25,9 @@ pub(super) async fn perform(
     operation: &Operation,
     action: &Action,
 ) -> Result<StepOutput, Error> {
+    if let Action::ReadLog(task) = action {
+        return Ok(Box::pin(read_log(manager, cluster, task)).await);
+    }
     for request in requests(cluster, operation, action)? {
         if matches!(action, Action::RemoveApp(_)) {
             Box::pin(remove_from_app(manager, request)).await?;
@@ -39,6 +45,31 @@ pub(super) async fn perform(
         }
     }
     Ok(StepOutput::default())
+}
+
+/// A log that can't be read does not hold up the clean-up.
+async fn read_log(manager: &Manager, cluster: &ClusterView, task: &TaskId) -> StepOutput {
+    let options = LogOptions {
+        stdout: true,
+        stderr: true,
+        tail: Some(last_lines::COUNT as u64),
+        ..LogOptions::default()
+    };
+    let lines = manager.logs(LogSelector::Task(task.clone()), options);
+    let lines = lines.take(last_lines::MAX_PIECES).take_until(sleep(LOG_TIMEOUT));
+    let (mut text, mut problem) = (Vec::new(), None);
+    for line in lines.collect::<Vec<_>>().await {
+        match line {
+            Ok(line) => text.extend_from_slice(&line.data),
+            Err(error) => problem = Some(format!("the log of the failed task is incomplete: {error}")),
+        }
+    }
+    let mut notes = last_lines::notes(&cluster.view, task, &String::from_utf8_lossy(&text));
+    notes.extend(problem);
+    StepOutput {
+        notes,
+        ..StepOutput::default()
+    }
 }
 
 /// Removes one object of an app.

@@ -41,6 +41,9 @@ pub struct SavedApp {
     pub volumes: Vec<String>,
     /// True if one of these can't be saved now, so that the others don't make a complete backup.
     pub is_partial: bool,
+    /// True if its anonymous volumes are saved also on a board that has none of the volumes which the backup names.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub with_anonymous: bool,
 }
 
 impl SavedApp {
@@ -75,6 +78,9 @@ pub struct Save {
     /// The volumes that the board has saved already, together with other boards.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub done: Vec<String>,
+    /// True if the board joins other boards only for the anonymous volumes that it may have.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub may_be_empty: bool,
 }
 
 /// The repository that a [`BackupStep`] works on.

@@ -1,7 +1,7 @@
 //! Steps of operations. Every step is idempotent: a new leader asks for the current one again.
 
 use crate::{BackupOutput, BackupStep, SystemStep};
-use model::{Labels, NodeId, OperationId, ReplicatedVolumeSpec, ServiceId, VolumeId};
+use model::{Labels, NodeId, OperationId, ReplicatedVolumeSpec, ServiceId, TaskId, VolumeId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -60,6 +60,7 @@ impl Step {
             | Action::Start(_)
             | Action::RemoveReplicated(_)
             | Action::EndRehearsal
+            | Action::ReadLog(_)
             | Action::RemoveVolumes(_)
             | Action::RemoveNodes(_)
             | Action::RemoveApp(_) => return None,
@@ -102,6 +103,8 @@ pub enum Action {
     StartRehearsal,
     /// Removes them, if they exist.
     EndRehearsal,
+    /// Adds the last lines of a rehearsal's task to the notes.
+    ReadLog(TaskId),
     /// Removes these local volumes once no container has them.
     RemoveVolumes(Vec<String>),
     /// Removes these nodes from the cluster, unless they are up.

@@ -482,6 +482,18 @@ mod tests {
         assert_eq!(floating, BTreeSet::from(FLOATING.map(|(image, _)| image)));
     }
 
+    /// An app that asks for a token signs in to a server on the internet, which a rehearsal's copy can't reach.
+    #[test]
+    fn apps_with_data_that_need_the_internet_are_not_rehearsed() {
+        let has = |entry: &Entry, text: &str| entry.file.contains(text);
+        let online = entries().filter(|(_, entry)| has(entry, "${TOKEN}") && has(entry, "\nvolumes:"));
+        let online: Vec<&Entry> = online.map(|(_, entry)| entry).collect();
+        assert!(!online.is_empty());
+        for entry in online {
+            assert!(has(entry, "bramble.backup.rehearse: \"false\""), "{}", entry.name);
+        }
+    }
+
     #[test]
     fn a_reinstallation_keeps_the_secrets_and_answers() {
         let app = find("miniflux").unwrap();

@@ -6,6 +6,7 @@ mod init;
 mod key;
 mod list;
 mod lost;
+mod release;
 mod restore;
 mod restore_app;
 mod restore_cluster;
@@ -81,8 +82,9 @@ Example:
   bramble backup rehearse immich
 
 Restores the app's last backup beside the app, on a board that has room. A copy of the app runs on those
-files, without ports, routes, devices, folders of the board or a way to any network. It has to become
-healthy, and is then removed. With a schedule, each app is rehearsed once a month.";
+files, without ports, routes, devices, privileges, folders of the board or a way to any network. It has to
+become healthy, and is then removed. The result names what the copy lacked, and shows the last log lines
+of a copy that fails. With a schedule, each app is rehearsed once a month.";
 
 const FORGET: &str = "\
 Examples:
@@ -167,6 +169,9 @@ enum Command {
     /// Remove all backups of volumes or images that no longer exist.
     #[command(after_help = FORGET)]
     Forget(forget::Forget),
+    /// Let newer backups expire that a restore has passed over.
+    #[command(after_help = release::EXAMPLES)]
+    Release(release::Release),
 }
 
 pub(crate) async fn run(backup: Backup) -> anyhow::Result<()> {
@@ -176,6 +181,7 @@ pub(crate) async fn run(backup: Backup) -> anyhow::Result<()> {
         Some(Command::Ls(which)) => list::list(&api_client, which.into()).await,
         Some(Command::Sheet) => print_sheet(&api_client).await,
         Some(Command::Forget(arguments)) => forget::run(&api_client, &arguments).await,
+        Some(Command::Release(arguments)) => release::run(&api_client, &arguments).await,
         Some(Command::Rehearse { app, which }) => {
             let spec = Rehearse {
                 app,

@@ -143,13 +143,13 @@ fn card(view: &View<'_>, app: &App<'_>, status: Option<&AppStatus>, usages: &Usa
 /// Whether an app is saved, proved, and would survive a lost board.
 fn marks(view: &View<'_>, status: &AppStatus) -> Markup {
     let backups = status
-        .volumes
-        .iter()
-        .map(|volume| volume.last_backup.as_ref().map(|backup| backup.time));
+        .titled_volumes()
+        .map(|(_, volume)| volume.last_backup.as_ref().map(|backup| backup.time));
     let rehearsals = status.app.rehearsals.clone().unwrap_or_default();
     let proved = match (rehearsals.failure, rehearsals.proved_at) {
         (Some(_), _) => (Level::Warm, "Proof failed"),
-        (None, Some(_)) => (Level::Well, "Proved"),
+        (None, Some(_)) if rehearsals.left_out.is_empty() => (Level::Well, "Proved"),
+        (None, Some(_)) => (Level::Well, "Proved in part"),
         (None, None) => (Level::Quiet, "Not proved"),
     };
     let mark = |level: Level, text: &str| html! { li class=(level.class()) { (text) } };

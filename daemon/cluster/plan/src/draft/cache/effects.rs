@@ -3,8 +3,8 @@
 //! | change of | makes due |
 //! |---|---|
 //! | a task | its slot; if its load changed, its node's addresses; the volumes if it has mounts |
-//! | a service | all its slots; the volumes if it has mounts, or follows its tag; apps if its app or placement changed |
-//! | an app, a config | apps; the slots of an app that stops or starts; the volumes if it has an unfinished restore |
+//! | a service | all its slots; the volumes if it has mounts, follows its tag, or its app has rehearsals or saved anonymous volumes; apps if its app or placement changed |
+//! | an app, a config | apps; the slots of an app that stops or starts; the volumes if it has an unfinished restore, rehearsals or saved anonymous volumes |
 //! | a node or its report | the slots of its tasks, and its slot in each global service; networks, volumes, apps, rebalancing |
 //! | a network | networks; everything if it is the routing mesh's, or is renumbered |
 //! | a volume, an operation, a secret, a report on volumes, a registry's answer | volumes |
@@ -103,7 +103,8 @@ impl PlanCache {
         };
         for (service, is_added) in both(&old, &new) {
             self.addresses.count_service(service, is_added);
-            if has_mounts(&service.spec.task_template) {
+            let app = self.apps.get(service.app());
+            if has_mounts(&service.spec.task_template) || app.is_some_and(|app| has_backup_records(app)) {
                 self.mark(Subject::Volumes);
             }
         }
@@ -121,7 +122,7 @@ impl PlanCache {
     pub(in crate::draft) fn put_app(&mut self, name: &String, new: Option<Arc<App>>) {
         let old = set(&mut self.apps, name, &new);
         self.mark(Subject::Apps);
-        if both(&old, &new).any(|(app, _)| app.unfinished_restore.is_some()) {
+        if both(&old, &new).any(|(app, _)| app.unfinished_restore.is_some() || has_backup_records(app)) {
             self.mark(Subject::Volumes);
         }
         if old.is_some_and(|old| old.spec.is_stopped) != new.is_some_and(|new| new.spec.is_stopped) {
@@ -258,6 +259,11 @@ impl PlanCache {
 /// All of a node that constraints and platforms can ask for.
 pub(super) fn traits(node: &Node) -> (&NodeSpec, &NodeDescription, &Membership, &Option<String>) {
     (&node.spec, &node.description, &node.membership, &node.status.addr)
+}
+
+/// True of an app whose records depend on its members' specs.
+fn has_backup_records(app: &App) -> bool {
+    app.rehearsals.is_some() || !app.anonymous_backups.is_empty()
 }
 
 fn app_and_placement(service: &Service) -> (&str, &Option<model::Placement>) {

@@ -61,6 +61,7 @@ impl Draft<'_> {
             app.deployed.is_some()
                 || app.spec != AppSpec::default()
                 || app.rehearsals.is_some()
+                || !app.anonymous_backups.is_empty()
                 || app.unfinished_restore.is_some()
         });
         if new.as_ref() != self.cache.apps.get(&name).map(AsRef::as_ref) {

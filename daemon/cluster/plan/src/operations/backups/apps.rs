@@ -24,6 +24,7 @@ pub(crate) fn all_groups(draft: &Draft<'_>) -> Vec<Vec<SavedApp>> {
             })
             .collect(),
         is_partial: false,
+        with_anonymous: false,
         name,
     });
     connected_groups(all.collect(), |one, other| {
@@ -31,11 +32,9 @@ pub(crate) fn all_groups(draft: &Draft<'_>) -> Vec<Vec<SavedApp>> {
     })
 }
 
-/// The volumes that users mean by these names of volumes or apps, with all that belong to them.
-///
-/// # Errors
-/// If a name is that of an app without volumes.
-pub(super) fn with_their_apps(draft: &Draft<'_>, names: &[String]) -> Result<Vec<String>, String> {
+/// The volumes that users mean by these names of volumes or apps, with all that belong to them. An app without named volumes keeps its
+/// name, which stands for its anonymous volumes.
+pub(super) fn with_their_apps(draft: &Draft<'_>, names: &[String]) -> Vec<String> {
     let (groups, mut all) = (all_groups(draft), BTreeSet::new());
     for name in names {
         let is_volume = draft.local_volume(name).is_some() || draft.volume_named(name).is_some();
@@ -47,16 +46,19 @@ pub(super) fn with_their_apps(draft: &Draft<'_>, names: &[String]) -> Result<Vec
             }
         };
         match groups.iter().find(|group| group.iter().any(is_meant)) {
-            Some(group) if group.iter().all(|app| app.volumes.is_empty()) => {
-                return Err(format!(
-                    "{name} has no volume of its own with files: bramble backup without names saves its settings"
-                ));
+            Some(group) if group.iter().any(|app| !app.volumes.is_empty()) => {
+                all.extend(group.iter().flat_map(|app| app.volumes.clone()));
             }
-            Some(group) => all.extend(group.iter().flat_map(|app| app.volumes.clone())),
-            None => drop(all.insert(name.clone())),
+            _ => drop(all.insert(name.clone())),
         }
     }
-    Ok(all.into_iter().collect())
+    all.into_iter().collect()
+}
+
+/// True if a backup has the app's own name, for its anonymous volumes.
+pub(super) fn is_named(draft: &Draft<'_>, spec: &Backup, app: &SavedApp) -> bool {
+    let name = &app.name;
+    spec.volumes.contains(name) && draft.local_volume(name).is_none() && draft.volume_named(name).is_none()
 }
 
 fn wanted<'a>(spec: &'a Backup, app: &'a SavedApp) -> impl Iterator<Item = &'a String> {
@@ -69,7 +71,10 @@ fn wanted<'a>(spec: &'a Backup, app: &'a SavedApp) -> impl Iterator<Item = &'a S
 pub(super) fn groups(draft: &Draft<'_>, spec: &Backup) -> Vec<Vec<SavedApp>> {
     let mut groups = all_groups(draft);
     groups.retain(|group| {
-        spec.volumes.is_empty() || group.iter().any(|app| wanted(spec, app).next().is_some())
+        spec.volumes.is_empty()
+            || group
+                .iter()
+                .any(|app| wanted(spec, app).next().is_some() || is_named(draft, spec, app))
     });
     for group in &mut groups {
         let is_partial = group.iter().any(|app| {
@@ -95,6 +100,14 @@ fn is_out_of_reach(draft: &Draft<'_>, name: &str) -> bool {
 /// The boards that have the volumes which a backup wants of an app.
 pub(super) fn homes(draft: &Draft<'_>, spec: &Backup, app: &SavedApp) -> BTreeSet<NodeId> {
     wanted(spec, app).filter_map(|name| home(draft, name)).collect()
+}
+
+/// The boards that may have anonymous volumes which a backup wants of an app.
+pub(super) fn anonymous_homes(draft: &Draft<'_>, app: &SavedApp) -> BTreeSet<NodeId> {
+    match app.with_anonymous {
+        true => apps::anonymous::boards(draft, &app.name),
+        false => BTreeSet::new(),
+    }
 }
 
 /// The boards that have volumes of an app, or tasks that may have volumes which the store does not track.

@@ -43,9 +43,17 @@ pub(in crate::operations) fn next(
     }
 }
 
-pub(super) fn record_damage(draft: &mut Draft<'_>, place: BackupPlace, checked: &BackupOutput) {
+pub(in crate::operations) fn record_damage(
+    draft: &mut Draft<'_>,
+    place: BackupPlace,
+    checked: &BackupOutput,
+) {
     // Nothing can heal the last backup of a volume that is gone.
-    let exists = |name: &&String| draft.local_volume(name).is_some() || draft.volume_named(name).is_some();
+    let exists = |name: &&String| {
+        draft.local_volume(name).is_some()
+            || draft.volume_named(name).is_some()
+            || records::last(draft, place, name).is_some()
+    };
     let damaged: Vec<String> = checked.damaged.iter().filter(exists).cloned().collect();
     let summary = match damaged.is_empty() {
         true => checked.failures.first().cloned(),

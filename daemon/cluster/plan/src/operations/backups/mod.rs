@@ -10,8 +10,10 @@
 //! The repository contains all keys of the cluster, so untrusted workers get no step. That only fails a backup that names their
 //! volumes, as a scheduled backup would otherwise fail every night. The condition `backup-left-out` reports them instead.
 
+mod anonymous;
 pub(super) mod apps;
 pub(super) mod checks;
+pub(super) mod data_disk;
 pub(super) mod records;
 pub(super) mod schedule;
 pub(super) mod steps;
@@ -22,7 +24,7 @@ use crate::draft::Draft;
 use jiff::SignedDuration;
 use management::{
     Action, Backup, BackupOutput, BackupStatus, BackupStep, FailureKind, Operation, OperationSpec, Phase,
-    SavedApp, Step, is_of_rehearsal,
+    SavedApp, SavedVolume, Step, is_of_rehearsal,
 };
 use model::{
     BackupPlace, Contents, LocalCopy, LocalVolume, Node, NodeId, OperationId, ReplicatedVolume, first_names,
@@ -99,19 +101,16 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Backup) -> Result<String, String> 
 
 /// A queued backup with this spec that has saved nothing yet, so that all its snapshots will be newer than the request.
 pub(super) fn equal_queued(draft: &Draft<'_>, spec: &Backup) -> Option<OperationId> {
-    let whole = |spec: &Backup| {
-        let volumes = apps::with_their_apps(draft, &spec.volumes).ok()?;
-        Some(Backup {
-            volumes,
-            ..spec.clone()
-        })
+    let whole = |spec: &Backup| Backup {
+        volumes: apps::with_their_apps(draft, &spec.volumes),
+        ..spec.clone()
     };
-    let wanted = whole(spec)?;
+    let wanted = whole(spec);
     let is_equal = |other: &&Arc<Operation>| {
         let mut status = other.status.clone();
         steps::retract(&mut status);
         status.backup.unwrap_or_default() == BackupStatus::default()
-            && matches!(&other.spec, OperationSpec::Backup(spec) if whole(spec).as_ref() == Some(&wanted))
+            && matches!(&other.spec, OperationSpec::Backup(spec) if whole(spec) == wanted)
     };
     let mut queued = draft
         .operations()
@@ -131,7 +130,7 @@ pub(super) fn next_of_apps(
     outcome: Option<Outcome>,
 ) -> Result<Next, Failure> {
     if operation.status.phase == Phase::Pending && !spec.volumes.is_empty() {
-        spec.volumes = apps::with_their_apps(draft, &spec.volumes)?;
+        spec.volumes = apps::with_their_apps(draft, &spec.volumes);
         operation.spec = OperationSpec::Backup(spec.clone());
     }
     next(draft, operation, &spec, outcome)
@@ -228,6 +227,22 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step:
     failures
         .into_iter()
         .for_each(|failure| add_failure(operation, failure));
+    for saved in &volumes {
+        if let Some((_, share)) = shares.iter().find(|(node, _)| **node == saved.node) {
+            anonymous::absorb(draft, operation, (spec, share), saved);
+        }
+    }
+    record_volumes(draft, operation, (spec, step), volumes);
+}
+
+/// Notes the volumes that a step has attempted, and records the complete backups of named volumes.
+fn record_volumes(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    (spec, step): (&Backup, &Step),
+    volumes: Vec<SavedVolume>,
+) {
+    let shares = steps::shares(step);
     let status = operation.status.backup.get_or_insert_default();
     let all_apps = apps::all_groups(draft).concat();
     for saved in volumes {

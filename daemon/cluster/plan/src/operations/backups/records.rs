@@ -1,13 +1,17 @@
 //! The volumes' last backups. A record counts only while one of the places has the repository that it names.
 
-use super::home;
+use super::{anonymous, home};
 use crate::draft::Draft;
-use management::SavedVolume;
+use management::{AnonymousBackup, App, SavedVolume};
 use model::settings::backup::ID;
 use model::{BackupPlace, ReplicatedVolume, VolumeBackup};
 
 /// A volume's last backup at each place.
 type Records = [Option<VolumeBackup>; 2];
+
+fn anonymous_records<'d>(draft: &'d Draft<'_>) -> impl Iterator<Item = &'d AnonymousBackup> {
+    draft.apps().flat_map(|app| &app.anonymous_backups)
+}
 
 fn all(draft: &Draft<'_>) -> Vec<(String, Records)> {
     let local = draft
@@ -16,8 +20,10 @@ fn all(draft: &Draft<'_>) -> Vec<(String, Records)> {
     let replicated = draft
         .volumes()
         .map(|one| (&one.spec.name, [&one.last_backup, &one.second_backup]));
+    let anonymous = anonymous_records(draft).map(|one| (&one.name, [&one.last_backup, &one.second_backup]));
     let saved = local
         .chain(replicated)
+        .chain(anonymous)
         .filter(|(_, records)| records.iter().any(|record| record.is_some()));
     saved
         .map(|(name, records)| (name.clone(), records.map(Clone::clone)))
@@ -27,18 +33,36 @@ fn all(draft: &Draft<'_>) -> Vec<(String, Records)> {
 /// A volume's last complete backup at a place.
 pub(in crate::operations) fn last(draft: &Draft<'_>, place: BackupPlace, name: &str) -> Option<VolumeBackup> {
     let records = match draft.volume_named(name) {
-        Some(volume) => [&volume.last_backup, &volume.second_backup],
+        Some(volume) => Some([&volume.last_backup, &volume.second_backup]),
         None => draft
             .local_volume(name)
-            .map(|volume| [&volume.last_backup, &volume.second_backup])?,
+            .map(|volume| [&volume.last_backup, &volume.second_backup]),
     };
-    records[place as usize].clone()
+    let anonymous = || {
+        anonymous_records(draft)
+            .find(|one| one.name == name)?
+            .at(place)
+            .cloned()
+    };
+    records
+        .and_then(|records| records[place as usize].clone())
+        .or_else(anonymous)
 }
 
 pub(in crate::operations) fn edit(draft: &mut Draft<'_>, name: &str, change: impl FnOnce(&mut Records)) {
     let mut records = BackupPlace::ALL.map(|place| last(draft, place, name));
     change(&mut records);
     let [last_backup, second_backup] = records;
+    let owners = draft
+        .apps()
+        .filter(|app| app.anonymous_backups.iter().any(|one| one.name == name));
+    for mut app in owners.map(|app| App::clone(app)).collect::<Vec<_>>() {
+        for one in app.anonymous_backups.iter_mut().filter(|one| one.name == name) {
+            one.last_backup.clone_from(&last_backup);
+            one.second_backup.clone_from(&second_backup);
+        }
+        draft.set_app(app);
+    }
     match draft.volume_named(name) {
         Some(volume) => draft.set_volume(ReplicatedVolume {
             last_backup,
@@ -57,18 +81,22 @@ fn repository(draft: &Draft<'_>, place: BackupPlace) -> Option<String> {
     Some(draft.backup_setting(place, ID).unwrap_or_default())
 }
 
+/// The record of a board's attempt, if that is complete.
+pub(super) fn of_saved(draft: &Draft<'_>, place: BackupPlace, saved: &SavedVolume) -> Option<VolumeBackup> {
+    Some(VolumeBackup {
+        time: draft.now,
+        snapshot: saved.snapshot.clone()?,
+        bytes: saved.bytes,
+        repository: repository(draft, place).unwrap_or_default(),
+    })
+}
+
 /// Records a complete backup of a volume's primary copy.
 pub(super) fn record(draft: &mut Draft<'_>, place: BackupPlace, saved: &SavedVolume) {
     let is_primary =
         draft.volume_named(&saved.name).is_some() || home(draft, &saved.name).as_ref() == Some(&saved.node);
-    let Some(snapshot) = saved.snapshot.clone().filter(|_| is_primary) else {
+    let Some(backup) = of_saved(draft, place, saved).filter(|_| is_primary) else {
         return;
-    };
-    let backup = VolumeBackup {
-        time: draft.now,
-        snapshot,
-        bytes: saved.bytes,
-        repository: repository(draft, place).unwrap_or_default(),
     };
     edit(draft, &saved.name, |records| {
         records[place as usize] = Some(backup)
@@ -98,7 +126,7 @@ pub(super) fn note_repository(draft: &mut Draft<'_>, place: BackupPlace, id: &st
 pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
     let saved = all(draft);
     if saved.is_empty() {
-        return;
+        return anonymous::drop_obsolete(draft);
     }
     let repositories = BackupPlace::ALL.map(|place| repository(draft, place));
     for (name, old) in saved {
@@ -113,4 +141,5 @@ pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
             edit(draft, &name, |records| *records = new);
         }
     }
+    anonymous::drop_obsolete(draft);
 }

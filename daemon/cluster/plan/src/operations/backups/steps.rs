@@ -4,7 +4,8 @@ use super::{apps, home, is_saved, is_trusted, unattempted, unsaved, volumes_save
 use crate::draft::Draft;
 use crate::operations::{Next, absence, add_note, claims};
 use management::{
-    Action, Backup, BackupStatus, BackupStep, Operation, OperationStatus, Phase, Save, SavedApp, Step,
+    Action, Backup, BackupStatus, BackupStep, Operation, OperationSpec, OperationStatus, Phase, Save,
+    SavedApp, Step,
 };
 use model::{Node, NodeId, NodeState};
 use state::Format;
@@ -104,7 +105,7 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Back
     if absence::awaited(draft, operation, &needed).is_some() {
         return Some(wait);
     }
-    let groups = apps::groups(draft, spec);
+    let groups = groups(draft, operation, spec);
     if let Some(step) = together(draft, operation, spec, &groups) {
         return Some(Next::Phase(Phase::Saving, Some(step)));
     }
@@ -113,9 +114,15 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Back
     boards.sort_by_key(|node| &node.description.hostname);
     let mut boards = boards.into_iter().map(|node| &node.id);
     let times_asked = |node: &NodeId| status.asked.iter().filter(|asked| *asked == node).count();
+    let has_anonymous = |node: &NodeId| {
+        groups
+            .iter()
+            .flatten()
+            .any(|app| apps::anonymous_homes(draft, app).contains(node))
+    };
     let first = boards
         .clone()
-        .find(|node| times_asked(node) == 0 && may_have(draft, spec, node));
+        .find(|node| times_asked(node) == 0 && (may_have(draft, spec, node) || has_anonymous(node)));
     let (node, volumes) = match first {
         Some(node) => (node, spec.volumes.clone()),
         // A volume may have moved to a board that was asked already.
@@ -141,18 +148,39 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Back
     share.volumes = volumes;
     share.apps.retain(|app| apps::boards(draft, app).contains(node));
     for app in &mut share.apps {
-        // The step of all its boards has failed, or a volume has moved since.
-        let homes = apps::homes(draft, spec, app);
-        let has_moved =
-            status.asked.contains(node) || homes.len() > 1 && draft.manager_before(Format::Apps).is_none();
-        let is_split = status.together.contains(&app.name) || has_moved && is_attempted(status, app);
-        app.is_partial |= is_split && homes.contains(node);
+        app.is_partial |= is_split(draft, status, spec, (app, node));
+        app.with_anonymous &= !status.asked.contains(node);
     }
     status.asked.push(node.clone());
     Some(Next::Phase(
         Phase::Saving,
         Some(Step::on(node, Action::Backup(BackupStep::Save(share)))),
     ))
+}
+
+/// The groups that a backup has. An update has claimed only the boards of its named volumes.
+fn groups(draft: &Draft<'_>, operation: &Operation, spec: &Backup) -> Vec<Vec<SavedApp>> {
+    let mut groups = apps::groups(draft, spec);
+    for app in groups.iter_mut().flatten() {
+        app.with_anonymous = matches!(operation.spec, OperationSpec::Backup(_));
+    }
+    groups
+}
+
+/// True if a board saves a part of an app apart from the rest: the step of all its boards has failed, or a volume has moved since.
+fn is_split(
+    draft: &Draft<'_>,
+    status: &BackupStatus,
+    spec: &Backup,
+    (app, node): (&SavedApp, &NodeId),
+) -> bool {
+    let homes = apps::homes(draft, spec, app);
+    if status.together.contains(&app.name) {
+        return homes.contains(node) || apps::anonymous_homes(draft, app).contains(node);
+    }
+    let has_moved =
+        status.asked.contains(node) || homes.len() > 1 && draft.manager_before(Format::Apps).is_none();
+    has_moved && is_attempted(status, app) && homes.contains(node)
 }
 
 fn is_attempted(status: &BackupStatus, app: &SavedApp) -> bool {
@@ -181,6 +209,7 @@ fn share(
         live: spec.live,
         apps,
         done: status.done.get(node).cloned().unwrap_or_default(),
+        may_be_empty: false,
     }
 }
 
@@ -193,10 +222,12 @@ fn together(
 ) -> Option<Step> {
     for group in groups {
         let status = operation.status.backup.get_or_insert_default();
-        let boards: BTreeSet<NodeId> = group
+        let homes: BTreeSet<NodeId> = group
             .iter()
             .flat_map(|app| apps::homes(draft, spec, app))
             .collect();
+        let mut boards = homes.clone();
+        boards.extend(group.iter().flat_map(|app| apps::anonymous_homes(draft, app)));
         let boards: Vec<&Node> = boards
             .iter()
             .filter_map(|node| draft.node(node))
@@ -204,6 +235,9 @@ fn together(
             .filter(|node| can_save(draft, node))
             .collect();
         if boards.len() < 2
+            || boards
+                .iter()
+                .any(|node| !homes.contains(&node.id) && status.asked.contains(&node.id))
             || group.iter().any(|app| is_attempted(status, app))
             || group.iter().any(|app| status.together.contains(&app.name))
         {
@@ -220,10 +254,11 @@ fn together(
         }
         status.together.extend(group.iter().map(|app| app.name.clone()));
         let shares = boards.iter().map(|node| {
-            (
-                node.id.clone(),
-                share(draft, status, spec, &node.id, group.clone()),
-            )
+            let share = Save {
+                may_be_empty: !homes.contains(&node.id),
+                ..share(draft, status, spec, &node.id, group.clone())
+            };
+            (node.id.clone(), share)
         });
         return Some(Step::on_leader(Action::Backup(BackupStep::SaveTogether(
             shares.collect(),

@@ -115,6 +115,22 @@ fn why_unsaved(draft: &Draft<'_>, name: &str) -> (String, bool) {
             ),
             true,
         ),
-        _ => (format!("no board that answers has a volume {name}"), false),
+        _ => (why_unknown(draft, name), false),
+    }
+}
+
+/// The same for a name that no volume has. It may be that of an app, whose anonymous volumes were looked for.
+fn why_unknown(draft: &Draft<'_>, name: &str) -> String {
+    let members = draft.members_of(name);
+    let tasks = members.iter().flat_map(|member| draft.tasks_of(&member.id));
+    let mut boards = tasks
+        .filter(|task| task.is_wanted())
+        .filter_map(|task| task.node_id.as_ref());
+    match boards.find_map(|node| present(draft, node).err()) {
+        Some(reason) => format!("{name} was not saved: {reason}"),
+        None if members.is_empty() => format!("no board that answers has a volume {name}"),
+        None => format!(
+            "{name} has no volume of its own with files: bramble backup without names saves its settings"
+        ),
     }
 }

@@ -1,20 +1,20 @@
 //! A rehearsal's copy of an app. Its specs are built from a list of what is harmless, so a new field reaches no copy by accident.
 
+use super::confinement;
+use crate::apps::anonymous::is_at;
 use crate::draft::Draft;
 use crate::{Reports, new_task};
-use management::{Operation, OperationSpec, rehearsal_name};
+use management::{Operation, OperationSpec, REHEARSED_LABEL, RehearsalProgress, rehearsal_name};
 use model::{
     ContainerSpec, Driver, Hidden, Labels, Mount, NetworkAttachmentConfig, NetworkSpec, Placement,
-    Replicated, ReplicatedJob, STACK_LABEL, Service, ServiceMode, ServiceSpec, TaskSpec, Timestamp,
-    VolumeOptions,
+    Privileges, Replicated, ReplicatedJob, STACK_LABEL, Service, ServiceMode, ServiceSpec, TaskSpec,
+    Timestamp, VolumeOptions,
 };
 use rand::Rng;
 use state::View;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The label of a copy with the name of its original.
-const ORIGINAL: &str = "com.bramble.rehearsal.of";
 /// The options of a service that its copy keeps.
 const KEPT_LABELS: [&str; 2] = ["bramble.shm_size", "bramble.start_limit"];
 /// If memory runs out, the kernel kills the copy first.
@@ -45,7 +45,7 @@ pub(super) fn members(draft: &Draft<'_>, app: &str) -> Vec<Arc<Service>> {
 }
 
 pub(super) fn original_name(copy: &Service) -> &str {
-    copy.spec.labels.get(ORIGINAL).unwrap_or(&copy.spec.name)
+    copy.spec.labels.get(REHEARSED_LABEL).unwrap_or(&copy.spec.name)
 }
 
 /// The copy that a rehearsal runs; none for another operation.
@@ -64,6 +64,7 @@ pub fn rehearsal_copy(
         members: members(&draft, &spec.app),
         name: rehearsal_name(&operation.id),
         draft: &draft,
+        progress: operation.status.rehearsal.as_deref()?,
         operation,
     };
     let services = copier
@@ -89,6 +90,7 @@ pub fn rehearsal_copy(
 struct Copier<'a> {
     draft: &'a Draft<'a>,
     operation: &'a Operation,
+    progress: &'a RehearsalProgress,
     members: Vec<Arc<Service>>,
     name: String,
 }
@@ -106,7 +108,7 @@ impl Copier<'_> {
         labels.retain(|name, _| KEPT_LABELS.contains(&name.as_str()));
         labels.extend([
             (STACK_LABEL.to_owned(), self.name.clone()),
-            (ORIGINAL.to_owned(), member.spec.name.clone()),
+            (REHEARSED_LABEL.to_owned(), member.spec.name.clone()),
         ]);
         let awaited: Vec<String> = options
             .depends_on
@@ -117,12 +119,7 @@ impl Copier<'_> {
         let host = options.network_of.as_deref().and_then(|name| self.copy_of(name));
         let networks = host.is_none().then(|| vec![self.attachment(member)]);
         labels.extend(host.map(|host| ("bramble.network_of".to_owned(), host)));
-        let board = self
-            .operation
-            .status
-            .rehearsal
-            .as_ref()
-            .and_then(|progress| progress.asked.last());
+        let board = self.progress.asked.last();
         let template = &member.spec.task_template;
         ServiceSpec {
             name: format!("{}_{index}", self.name),
@@ -132,7 +129,7 @@ impl Copier<'_> {
                     .container_spec
                     .as_ref()
                     .map(|container| self.container(member, container)),
-                resources: template.resources.clone(),
+                resources: template.resources.clone().map(confinement::resources),
                 placement: Some(Placement {
                     constraints: board.map(|node| vec![format!("node.id=={node}")]),
                     ..Placement::default()
@@ -167,14 +164,7 @@ impl Copier<'_> {
     fn container(&self, member: &Service, original: &ContainerSpec) -> ContainerSpec {
         let original = original.clone();
         ContainerSpec {
-            mounts: Some(
-                original
-                    .mounts
-                    .iter()
-                    .flatten()
-                    .filter_map(|mount| self.mount(member, mount))
-                    .collect(),
-            ),
+            mounts: Some(self.mounts(member, original.mounts.as_deref().unwrap_or_default())),
             oom_score_adj: Some(OOM_SCORE),
             image: original.image,
             command: original.command,
@@ -192,30 +182,66 @@ impl Copier<'_> {
             secrets: original.secrets,
             configs: original.configs,
             init: original.init,
-            capability_add: original.capability_add,
+            hosts: original.hosts,
+            // Only those of the container's own namespaces are valid.
+            sysctls: original.sysctls,
+            privileges: original.privileges.map(|privileges| Privileges {
+                no_new_privileges: privileges.no_new_privileges,
+                ..Privileges::default()
+            }),
+            capability_add: original.capability_add.map(confinement::capabilities),
             capability_drop: original.capability_drop,
-            ulimits: original.ulimits,
+            ulimits: original.ulimits.map(confinement::ulimits),
             ..ContainerSpec::default()
         }
+    }
+
+    /// The member's anonymous volumes, each with its path and its index among the restored volumes.
+    fn anonymous_volumes(&self, member: &Service) -> Vec<(&str, usize)> {
+        let volumes = self.progress.volumes.iter().enumerate();
+        let own = volumes.filter_map(|(index, (name, _))| {
+            let point = self.progress.mounted.get(name)?;
+            (point.member == member.spec.name).then_some((point.target.as_str(), index))
+        });
+        own.collect()
+    }
+
+    /// The volumes that the image declares get mounts too: the board would make empty volumes for them.
+    fn mounts(&self, member: &Service, declared: &[Mount]) -> Vec<Mount> {
+        let mut of_image = self.anonymous_volumes(member);
+        of_image.retain(|(target, _)| !declared.iter().any(|mount| is_at(mount, target)));
+        let of_image = of_image.into_iter().map(|(target, index)| Mount {
+            kind: Some("volume".to_owned()),
+            source: Some(super::volume_name(self.operation, index)),
+            target: Some(target.to_owned()),
+            ..Mount::default()
+        });
+        declared
+            .iter()
+            .filter_map(|mount| self.mount(member, mount))
+            .chain(of_image)
+            .collect()
     }
 
     /// A volume becomes its restored copy, or else a new one. Folders of the board are left out.
     fn mount(&self, member: &Service, mount: &Mount) -> Option<Mount> {
         match mount.kind.as_deref()? {
-            "tmpfs" | "image" => return Some(mount.clone()),
+            "tmpfs" | "image" => return Some(confinement::temporary_mount(mount)),
             "volume" => {}
             _ => return None,
         }
         let name = spec::data_mount(&new_task::sample(self.draft, member), mount)
             .map(|data| data.name)
             .or(mount.source.clone());
-        let mut restored = self
-            .operation
-            .status
-            .rehearsal
-            .iter()
-            .flat_map(|progress| &progress.volumes);
-        let index = restored.position(|(volume, _)| Some(volume) == name.as_ref());
+        let mut restored = self.progress.volumes.iter();
+        let index = restored
+            .position(|(volume, _)| Some(volume) == name.as_ref())
+            .or_else(|| {
+                let mut anonymous = self.anonymous_volumes(member).into_iter();
+                anonymous
+                    .find(|(target, _)| is_at(mount, target))
+                    .map(|(_, index)| index)
+            });
         let options = mount.volume_options.as_ref().filter(|_| index.is_some());
         Some(Mount {
             kind: mount.kind.clone(),

@@ -3,75 +3,114 @@
 //! ```text
 //!  measuring, until a board has room → restoring, volume by volume → creating the copy → watching it → the copy is removed
 //! ```
-//! The app itself is not touched. The outcome is noted in its object.
+//! The app itself is not touched. The outcome is noted in its object: a proof, a failure of the backup, or an obstacle. Only a backup that
+//! can't be restored, or on which a copy fails that lacks nothing, is a failure.
 
+mod confinement;
 mod copy;
 pub(super) mod schedule;
+mod watch;
 
 pub use copy::{RehearsalCopy, rehearsal_copy};
 
-use super::backups::{self, records};
-use super::{Failure, Next, Outcome, absence, add_note, check_managers};
-use crate::apps;
+use super::backups;
+use super::{Failure, Next, Outcome, absence, add_note, check_managers, check_release};
+use crate::apps::moment::{self, MomentVolume};
+use crate::apps::{data, left_out};
 use crate::constraint_enforcer::reserved;
 use crate::draft::{Draft, takes_tasks};
-use crate::orchestrator::update::settings::start_limit;
 use crate::{new_task, platforms};
-use jiff::SignedDuration;
 use management::{
-    Action, BackupStep, FailureKind, Operation, Phase, RehearsalProgress, Rehearsals, Rehearse, Restore,
-    Step, StepOutput, rehearsal_name,
+    Action, BackupStep, FailureKind, Operation, Phase, REHEARSE_LABEL, RehearsalProgress, Rehearsals,
+    Rehearse, Restore, Step, StepOutput, rehearsal_name,
 };
-use model::{Contents, NodeId, Service, TaskState, VolumeBackup, size_in_words};
+use model::{MountPoint, NodeId, Service, size_in_words};
 use state::Format;
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use watch::{Diagnosis, Health};
 
-/// The longest time for which the copy has to keep running. A shorter `bramble.update.healthy_time` counts instead.
-const STEADY: SignedDuration = SignedDuration::from_secs(30);
-/// A program may end a few times until its database is up.
-const MAX_FAILURES: u32 = 5;
+/// The phrases that are kept of what a copy lacks, and the characters of each.
+const MAX_LEFT_OUT: (usize, usize) = (20, 200);
 /// The memory that a program without a reservation is taken to need.
 const USUAL_MEMORY: u64 = 128 << 20;
 
-/// The volumes that an app has files in, with their last backups.
-fn backups_of(draft: &Draft<'_>, spec: &Rehearse) -> Result<Vec<(String, VolumeBackup)>, String> {
-    let (app, members) = (&spec.app, draft.members_of(&spec.app));
-    if members.is_empty() {
+/// The volumes that are restored, and what the copy will lack.
+fn prepare(draft: &Draft<'_>, spec: &Rehearse) -> Result<RehearsalProgress, String> {
+    let app = &spec.app;
+    if draft.members_of(app).is_empty() {
         return Err(format!("app {app} not found: see bramble app ls"));
     }
-    let (data, mut all) = (apps::data::of(draft, &members), Vec::new());
-    for name in data.saved_volumes() {
-        let is_empty = data.local.iter().any(|one| {
-            one.name == name
-                && one
-                    .copy
-                    .as_ref()
-                    .is_some_and(|copy| copy.contents == Contents::Empty)
-        });
-        match records::last(draft, spec.place, &name) {
-            Some(backup) => all.push((name, backup)),
-            None if is_empty => {}
+    let moment = moment::last(draft, app, spec.place);
+    let (mut progress, mut lacks) = (RehearsalProgress::default(), needed_lacks(draft, app));
+    let mut harmless = moment.left_out;
+    for volume in moment.volumes {
+        let title = title(&volume);
+        match volume.backup {
+            Some(backup) => {
+                progress
+                    .mounted
+                    .extend(volume.mounted.map(|point| (volume.name.clone(), point)));
+                progress.volumes.push((volume.name, backup));
+            }
+            None if volume.is_empty => harmless.push(format!("{title} (empty)")),
+            // An earlier release has saved it, but has not recorded that.
+            None if volume.mounted.is_some() => drop(lacks.insert(format!("{title} (no backup is known)"))),
             None => {
                 return Err(format!(
-                    "volume {name} has no complete backup{}: run bramble backup {app}",
+                    "volume {} has no complete backup{}: run bramble backup {app}",
+                    volume.name,
                     spec.place.suffix()
                 ));
             }
         }
     }
-    match all.is_empty() {
-        true => Err(format!(
-            "{app} has no volume with a backup, so there is nothing to prove"
-        )),
-        false => Ok(all),
+    if progress.volumes.is_empty() {
+        return Err(format!(
+            "{app} has no volume with a backup{}, so there is nothing to prove: run bramble backup {app} if it has data",
+            spec.place.suffix()
+        ));
     }
+    harmless.retain(|phrase| !lacks.contains(phrase));
+    progress.is_handicapped = !lacks.is_empty();
+    progress.left_out = shortened(lacks.into_iter().chain(harmless).collect());
+    Ok(progress)
+}
+
+fn title(volume: &MomentVolume) -> String {
+    match &volume.mounted {
+        Some(MountPoint { member, target }) => format!("the anonymous volume at {target} of {member}"),
+        None => format!("the volume {}", volume.name),
+    }
+}
+
+/// The data and the rights for lack of which a copy may fail.
+fn needed_lacks(draft: &Draft<'_>, app: &str) -> BTreeSet<String> {
+    let (object, copied) = (draft.app(app), copy::members(draft, app));
+    let (data, mut all) = (data::of(draft, &draft.members_of(app)), BTreeSet::new());
+    for member in &copied {
+        let mounts = left_out::of_member(draft, &object, member, &data).into_iter();
+        all.extend(mounts.filter(|one| one.is_needed).map(|one| one.phrase));
+        all.extend(confinement::lacks(draft, member, &copied));
+    }
+    all
+}
+
+fn shortened(phrases: Vec<String>) -> Vec<String> {
+    let (count, length) = MAX_LEFT_OUT;
+    let more = phrases.len().saturating_sub(count);
+    let kept = phrases
+        .into_iter()
+        .take(count)
+        .map(|phrase| phrase.chars().take(length).collect());
+    kept.chain((more > 0).then(|| format!("{more} more"))).collect()
 }
 
 /// Returns the title.
 pub(super) fn check(draft: &Draft<'_>, spec: &Rehearse) -> Result<String, String> {
     backups::check_set_up(draft, spec.place)?;
     check_managers(draft, Format::Apps)?;
-    backups_of(draft, spec)?;
+    prepare(draft, spec)?;
     match copy::members(draft, &spec.app)
         .iter()
         .all(|member| member.spec.is_job())
@@ -98,7 +137,7 @@ pub(super) fn next(
 ) -> Result<Next, Failure> {
     match (operation.status.phase, outcome) {
         (Phase::Pending, _) => {
-            progress(operation).volumes = backups_of(draft, spec)?;
+            *progress(operation) = prepare(draft, spec)?;
             ask_next_board(draft, operation, spec)
         }
         (Phase::Watching, _) => watch(draft, operation, spec),
@@ -109,14 +148,56 @@ pub(super) fn next(
                 false => ask_next_board(draft, operation, spec),
             }
         }
-        (Phase::Restoring, Some(restored)) => {
-            restored.map_err(|error| {
-                Failure::new(error.kind, format!("its backup can't be restored: {error}"))
-            })?;
+        (Phase::Restoring, Some(Ok(_))) => {
             progress(operation).restored += 1;
             Ok(restore_next(operation, spec))
         }
+        (Phase::Restoring, Some(Err(failure))) if failure.kind == FailureKind::Step => {
+            progress(operation).restore_error = Some(failure.message);
+            let check = Action::Backup(BackupStep::Check {
+                share: true,
+                place: spec.place,
+            });
+            Ok(Next::Phase(Phase::Checking, Some(Step::on_leader(check))))
+        }
+        (Phase::Checking, Some(examined)) => find_cause(draft, operation, spec, examined),
         (_, Some(created)) => created.map(|_| Next::Phase(Phase::Watching, None)),
+    }
+}
+
+/// A failed restore is the backup's fault only if its place can be read, and the board still has room.
+fn find_cause(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    spec: &Rehearse,
+    examined: Outcome,
+) -> Result<Next, Failure> {
+    let was_check = operation
+        .status
+        .step
+        .as_ref()
+        .is_some_and(|step| step.node.is_none());
+    let progress = progress(operation);
+    let error = progress.restore_error.clone().unwrap_or_default();
+    let sizes = progress
+        .volumes
+        .iter()
+        .skip(progress.restored)
+        .map(|(_, backup)| backup.bytes);
+    let needed = sizes.fold(0, u64::saturating_add);
+    match (examined, progress.asked.last()) {
+        (Ok(checked), Some(node)) if was_check => {
+            backups::checks::record_damage(draft, spec.place, &checked.backup);
+            Ok(Next::Phase(
+                Phase::Checking,
+                Some(Step::on(node, Action::Measure(Vec::new()))),
+            ))
+        }
+        (Ok(measured), _) if measured.room > needed => Err(Failure::new(
+            FailureKind::MissingData,
+            format!("its backup can't be restored: {error}"),
+        )),
+        _ => Err(format!("its backup could not be fetched: {error}").into()),
     }
 }
 
@@ -211,7 +292,6 @@ fn restore_next(operation: &mut Operation, spec: &Rehearse) -> Next {
     Next::Phase(Phase::Restoring, Some(Step::on(node, step)))
 }
 
-/// Waits until each program of the copy has run for a while. A task with a health check runs only once it is healthy.
 fn watch(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Rehearse) -> Result<Next, Failure> {
     if let Some(node) = progress(operation).asked.last() {
         absence::check_not_lost(draft, node)?;
@@ -223,71 +303,48 @@ fn watch(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Rehearse) -> R
     if copies.is_empty() {
         return Err("its services were removed".to_owned().into());
     }
-    let healthy_times = members
-        .iter()
-        .map(|member| draft.label_options(&member.id).update.healthy_time);
-    let steady = healthy_times.min().unwrap_or(STEADY).min(STEADY);
-    let limit = members
-        .iter()
-        .map(|member| start_limit(draft, member))
-        .max()
-        .unwrap_or_default();
-    let (end, mut is_proved) = (
-        draft.deadline(operation.phase_start(), limit.saturating_add(steady)),
-        true,
-    );
-    for service in copies.iter().filter(|service| !service.spec.is_job()) {
-        let running = draft
-            .tasks_of(&service.id)
-            .find(|task| task.is_wanted() && task.status.state == TaskState::Running);
-        let rest = running.map(|task| draft.deadline(task.status.timestamp, steady));
-        let has_given_up = draft
-            .tasks_of(&service.id)
-            .any(|task| task.origin.failures >= MAX_FAILURES);
-        match (rest, end) {
-            (Some(None), _) => continue,
-            (_, Some(end)) if !has_given_up => draft.wake(rest.flatten().unwrap_or(end)),
-            _ => {
-                return Err(Failure::new(
-                    FailureKind::Unhealthy,
-                    why_unhealthy(draft, service),
-                ));
-            }
-        }
-        is_proved = false;
+    match watch::health(draft, operation.phase_start(), &members, &copies) {
+        Health::Undecided => return Ok(Next::Wait),
+        Health::Failed(diagnosis) => return Err(failure(progress(operation), diagnosis)),
+        Health::Healthy => {}
     }
-    if !is_proved {
-        return Ok(Next::Wait);
-    }
-    let saved = progress(operation)
-        .volumes
-        .iter()
-        .map(|(_, backup)| backup.time)
-        .min()
-        .unwrap_or_default();
+    let left_out = progress(operation).left_out.clone();
+    let times = progress(operation).volumes.iter().map(|(_, backup)| backup.time);
     let note = format!(
-        "{} became healthy on its backup of {}",
+        "{} became healthy on its backup of {}{}",
         spec.app,
-        saved.strftime("%Y-%m-%d %H:%M UTC")
+        times.min().unwrap_or_default().strftime("%Y-%m-%d %H:%M UTC"),
+        Rehearsals::without(&left_out)
     );
     add_note(&mut operation.status, note);
     record(draft, spec, |rehearsals, now| {
-        (rehearsals.proved_at, rehearsals.failure) = (Some(now), None)
+        (rehearsals.proved_at, rehearsals.failure, rehearsals.left_out) = (Some(now), None, left_out);
     });
     Ok(Next::Finish(clean_up(operation)))
 }
 
-fn why_unhealthy(draft: &Draft<'_>, service: &Service) -> String {
-    let errors = draft
-        .tasks_of(&service.id)
-        .filter_map(|task| Some((task.status.timestamp, task.status.err.as_deref()?)));
-    let error = errors
-        .max()
-        .map_or("it did not start in time", |(_, error)| error);
-    format!(
-        "{} did not become healthy on the restored files: {error}",
-        copy::original_name(service)
-    )
+fn failure(progress: &mut RehearsalProgress, diagnosis: Diagnosis) -> Failure {
+    let Diagnosis {
+        member,
+        error,
+        task,
+        is_limit,
+    } = diagnosis;
+    progress.failed_task = task;
+    let without = Rehearsals::without(&progress.left_out);
+    if is_limit {
+        return format!("the copy of {member} could not run, which is no fault of the backup: {error}")
+            .into();
+    }
+    let message = format!("{member} did not become healthy on the restored files{without}: {error}");
+    match progress.is_handicapped {
+        true => format!(
+            "{message}. The backup may be sound, as the copy lacked what the app has. If the app can't run without that, set the container \
+             label {REHEARSE_LABEL}=false"
+        )
+        .into(),
+        false => Failure::new(FailureKind::Unhealthy, message),
+    }
 }
 
 fn record(draft: &mut Draft<'_>, spec: &Rehearse, change: impl FnOnce(&mut Rehearsals, model::Timestamp)) {
@@ -305,25 +362,44 @@ fn clean_up(operation: &Operation) -> Vec<Step> {
         return Vec::new();
     };
     let volumes = (0..progress.volumes.len()).map(|index| volume_name(operation, index));
-    vec![
+    let discard = progress
+        .restore_error
+        .as_ref()
+        .map(|_| Step::on(node, Action::Settle { committed: false }));
+    let removals = [
         Step::on_leader(Action::EndRehearsal),
         Step::on(node, Action::RemoveVolumes(volumes.collect())),
-    ]
+    ];
+    discard.into_iter().chain(removals).collect()
 }
 
-/// A rehearsal that restored nothing, or lost its board, says nothing about the backup.
+/// Records a failure or an obstacle. The failed task's log is read before the copy is removed.
 pub(super) fn undo(draft: &mut Draft<'_>, operation: &Operation, spec: &Rehearse) -> Vec<Step> {
-    let has_begun = !matches!(operation.status.phase, Phase::Pending | Phase::Measuring);
-    let is_verdict = has_begun && operation.status.error_kind != Some(FailureKind::BoardLost);
-    record(draft, spec, |rehearsals, _| {
-        match operation.status.error.clone() {
-            Some(error) if is_verdict => rehearsals.failure = Some(error),
-            error => rehearsals.obstacle = error,
+    let status = &operation.status;
+    let progress = status.rehearsal.as_deref();
+    let failed_task = progress.and_then(|progress| progress.failed_task.clone());
+    let is_verdict = matches!(
+        status.error_kind,
+        Some(FailureKind::Unhealthy | FailureKind::MissingData)
+    );
+    // No later rehearsal of such an app could end the warning of an earlier failure.
+    let is_excused = failed_task.is_some() && progress.is_some_and(|progress| progress.is_handicapped);
+    record(draft, spec, |rehearsals, _| match status.error.clone() {
+        Some(error) if is_verdict => rehearsals.failure = Some(error),
+        error => {
+            rehearsals.obstacle = error;
+            rehearsals.failure.take_if(|_| is_excused);
         }
     });
-    if has_begun {
-        clean_up(operation)
-    } else {
-        Vec::new()
+    if matches!(status.phase, Phase::Pending | Phase::Measuring) {
+        return Vec::new();
     }
+    let read_log = failed_task
+        .filter(|_| check_release(draft).is_ok())
+        .map(Action::ReadLog);
+    read_log
+        .map(Step::on_leader)
+        .into_iter()
+        .chain(clean_up(operation))
+        .collect()
 }

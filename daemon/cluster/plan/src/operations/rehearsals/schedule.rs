@@ -1,19 +1,17 @@
 //! Monthly rehearsals. They follow a scheduled backup, one app after the other.
 
-use super::copy;
+use super::{confinement, copy};
 use crate::apps;
 use crate::draft::Draft;
 use crate::draft::time::after;
 use crate::operations::begin_automatic;
 use crate::operations::claims::{self, Resource};
 use jiff::SignedDuration;
-use management::{OperationSpec, Rehearse};
+use management::{App, OperationSpec, Rehearse};
 use model::settings::backup::{FAILED, LAST, SCHEDULE, UNFINISHED};
 use model::{BackupPlace, Service};
 use std::sync::Arc;
 
-/// The container label by which `false` leaves an app out.
-const LABEL: &str = "bramble.backup.rehearse";
 const INTERVAL: SignedDuration = SignedDuration::from_hours(30 * 24);
 /// Rehearsals begin within this time after the start of a scheduled backup, so that they keep to the night.
 const WINDOW: (SignedDuration, SignedDuration) =
@@ -21,6 +19,7 @@ const WINDOW: (SignedDuration, SignedDuration) =
 
 /// Starts a rehearsal that is due.
 pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
+    excuse_exempt_apps(draft);
     let Some(place) = draft.backup_secret(BackupPlace::First).map(|secret| &secret.spec) else {
         return;
     };
@@ -51,23 +50,32 @@ pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
     }
 }
 
-/// An app that needs a device can't become healthy without it.
+fn is_exempt(draft: &Draft<'_>, app: &str) -> bool {
+    copy::members(draft, app)
+        .iter()
+        .any(|member| confinement::is_exempt(draft, member))
+}
+
+/// No rehearsal on schedule would end the warning of an app that is not rehearsed.
+fn excuse_exempt_apps(draft: &mut Draft<'_>) {
+    let has_failed = |app: &App| app.rehearsals.as_ref().is_some_and(|last| last.failure.is_some());
+    let excused = draft
+        .apps()
+        .filter(|app| has_failed(app) && is_exempt(draft, &app.name));
+    for mut app in excused.map(|app| App::clone(app)).collect::<Vec<_>>() {
+        let rehearsals = app.rehearsals.get_or_insert_default();
+        rehearsals.obstacle = rehearsals.failure.take();
+        draft.set_app(app);
+    }
+}
+
 fn is_due(draft: &Draft<'_>, app: &str) -> bool {
-    let opts_out = |member: &Arc<Service>| {
-        let labels = member
-            .spec
-            .task_template
-            .container_spec
-            .as_ref()
-            .and_then(|spec| spec.labels.as_ref());
-        labels
-            .and_then(|labels| labels.get(LABEL))
-            .is_some_and(|value| value == "false")
-            || !draft.label_options(&member.id).host.devices.is_empty()
-    };
     let app = draft.app(app);
+    let is_unfit = |member: &Arc<Service>| {
+        confinement::is_exempt(draft, member) || confinement::may_be_denied(draft, member)
+    };
     app.rehearsals
         .is_none_or(|last| draft.now.duration_since(last.tried_at).abs() >= INTERVAL)
         && !app.spec.is_stopped
-        && !copy::members(draft, &app.name).iter().any(opts_out)
+        && !copy::members(draft, &app.name).iter().any(is_unfit)
 }

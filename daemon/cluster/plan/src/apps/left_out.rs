@@ -1,0 +1,119 @@
+//! What an app mounts, but a restore does not bring back.
+
+use super::anonymous;
+use super::data::AppData;
+use crate::draft::Draft;
+use crate::new_task;
+use management::App;
+use model::{Contents, Mount, Protocol, Service, Task};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A mount that is not among an app's saved data.
+pub(crate) struct LeftOut {
+    /// Such as `the folder /srv/photos`.
+    pub phrase: String,
+    /// False if every new task may start without these files, as with a cache.
+    pub is_needed: bool,
+}
+
+impl LeftOut {
+    fn needed(phrase: String) -> Self {
+        Self {
+            phrase,
+            is_needed: true,
+        }
+    }
+
+    fn dispensable(phrase: String) -> Self {
+        Self {
+            phrase,
+            is_needed: false,
+        }
+    }
+}
+
+/// The phrases for all members, sorted.
+pub(super) fn phrases(draft: &Draft<'_>, app: &App, members: &[Arc<Service>], data: &AppData) -> Vec<String> {
+    let all = members
+        .iter()
+        .flat_map(|member| of_member(draft, app, member, data));
+    Vec::from_iter(all.map(|one| one.phrase).collect::<BTreeSet<_>>())
+}
+
+/// What one member mounts beside its app's saved data.
+pub(crate) fn of_member(draft: &Draft<'_>, app: &App, member: &Service, data: &AppData) -> Vec<LeftOut> {
+    let (sample, name) = (new_task::sample(draft, member), &member.spec.name);
+    let mounts =
+        anonymous::mounts(member).filter_map(|mount| of_mount(draft, (member, &sample), mount, data));
+    let mut all: Vec<LeftOut> = mounts.collect();
+    if member.spec.is_job() {
+        return all;
+    }
+    if !anonymous::are_data(draft, member) {
+        let phrase = |target| {
+            LeftOut::dispensable(format!(
+                "the anonymous volumes at {target} of the tasks of {name}"
+            ))
+        };
+        all.extend(anonymous::targets(app, member).into_iter().map(phrase));
+    } else if anonymous::prepared_tasks(draft, member).any(|task| has_unreported_volumes(draft, task)) {
+        all.push(LeftOut::needed(format!(
+            "the anonymous volumes of {name} (its board runs an older release)"
+        )));
+    }
+    all
+}
+
+/// A board of an earlier release saves anonymous volumes, but does not say whose they are.
+fn has_unreported_volumes(draft: &Draft<'_>, task: &Task) -> bool {
+    let board = task.node_id.as_ref().and_then(|node| draft.node(node));
+    board.is_some_and(|board| board.protocol() < Protocol::V4)
+        && anonymous::candidates(draft, task).any(|volume| volume.contents == Contents::Files)
+}
+
+fn of_mount(
+    draft: &Draft<'_>,
+    (member, task): (&Service, &Task),
+    mount: &Mount,
+    data: &AppData,
+) -> Option<LeftOut> {
+    let tracked = spec::data_mount(task, mount).map(|data| data.name);
+    if mount.kind.as_deref() != Some("volume") {
+        return tracked.map(|path| LeftOut::needed(format!("the folder {path}")));
+    }
+    let source = mount.source.as_deref().filter(|source| !source.is_empty());
+    let name = tracked.as_deref().or(source);
+    let title = name.or(mount.target.as_deref())?;
+    let driver = mount
+        .volume_options
+        .as_ref()
+        .and_then(|options| options.driver_config.as_ref());
+    let is_replicated = driver.is_some_and(|driver| driver.name.as_deref() == Some(model::REPLICATED));
+    let options = driver
+        .and_then(|driver| driver.options.as_ref())
+        .filter(|options| !options.is_empty());
+    let is_in_memory = options
+        .and_then(|options| options.get("type"))
+        .is_some_and(|kind| kind == "tmpfs");
+    if is_in_memory || is_replicated || draft.volume_named(title).is_some() {
+        return None;
+    }
+    let own = data.local.iter().find(|local| local.name == title);
+    // An existing volume keeps its options, whatever a mount asks for.
+    let copy = own
+        .and_then(|local| local.copy.as_ref())
+        .or_else(|| draft.local_volume(title)?.copies.first());
+    match copy
+        .map(|copy| copy.contents)
+        .or(options.map(Contents::of_options))
+    {
+        Some(Contents::Device) => Some(LeftOut::needed(format!("the volume {title} (on a device)"))),
+        Some(Contents::Remote) => Some(LeftOut::needed(format!("the volume {title} (on a server)"))),
+        _ if own.is_some() || mount.is_anonymous() => None,
+        _ if member.spec.is_global() || tracked.is_none() => Some(LeftOut::dispensable(format!(
+            "the volume {title} (one for each board or task)"
+        ))),
+        _ => Some(LeftOut::dispensable(format!("the cache {title}"))),
+    }
+}
