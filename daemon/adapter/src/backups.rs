@@ -4,7 +4,7 @@ use crate::Adapter;
 use async_trait::async_trait;
 use backup::folder::Folder;
 use bytes::Bytes;
-use management::RestoreClusterRequest;
+use management::{RestoreClusterPlan, RestoreClusterRequest};
 use model::{NodeId, OperationId};
 use server::Error;
 use server::backend::Stream;
@@ -16,8 +16,15 @@ impl Backups for Adapter {
         Box::pin(self.backend.work_on_backups(request)).await
     }
 
+    async fn plan_cluster_restore(
+        &self,
+        request: RestoreClusterRequest,
+    ) -> Result<RestoreClusterPlan, Error> {
+        Box::pin(self.backend.plan_cluster_restore(request)).await
+    }
+
     async fn restore_cluster(&self, request: RestoreClusterRequest) -> Result<OperationId, Error> {
-        self.backend.begin_cluster_restore(request).await
+        Box::pin(self.backend.begin_cluster_restore(request)).await
     }
 
     fn rejoin(&self, manager: NodeId) {

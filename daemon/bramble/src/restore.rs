@@ -35,7 +35,8 @@ Examples:
   bramble restore --delete 2026-12-21-copy     delete a membership permanently
 
 Switch on all new boards, and run --cluster on any of them. It lists the cluster's saved states, restores
-the last one or that of --snapshot, and ends with a list of what did not come back.
+the last one or that of --snapshot, and ends with a list of what did not come back. Repeated, it brings
+back only what is still missing.
 
 A membership is a node's certificate and keys, and on a manager the cluster's services, secrets and configs,
 but no volumes or images. A board sets its membership aside when its card is a clone of a running board's

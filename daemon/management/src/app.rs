@@ -1,9 +1,9 @@
 //! Apps: the services or containers that an owner handles as one, with their volumes.
 //!
 //! An app's members are found by [`model::Service::app`]. The store has an [`App`] for each app with a version, and for any other app while its
-//! [`AppSpec`] is not the default, or it has had a rehearsal or an unfinished restore.
+//! [`AppSpec`] is not the default, or it has had a rehearsal, an unfinished restore or a backup of an anonymous volume.
 
-use model::{Labels, Meta, ServiceId, VolumeBackup, first_names};
+use model::{BackupPlace, Labels, Meta, MountPoint, NodeId, ServiceId, VolumeBackup};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -36,9 +36,58 @@ pub struct App {
     /// A restore that has not reached its commit, with its snapshots. The volumes may be of two moments: no task that mounts them starts, and no backup of
     /// them is complete. The API shows the restore only once it has ended.
     pub unfinished_restore: Option<crate::RestoreApp>,
+    /// The last backups of its anonymous volumes, which have no objects of their own.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub anonymous_backups: Vec<AnonymousBackup>,
+}
+
+/// The last complete backups of an anonymous volume.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AnonymousBackup {
+    /// The volume's user.
+    pub mounted: MountPoint,
+    /// The volume's 64 digits.
+    pub name: String,
+    /// The board that had the volume.
+    pub node: NodeId,
+    /// The backup at the first place.
+    pub last_backup: Option<VolumeBackup>,
+    /// The backup at the second place.
+    pub second_backup: Option<VolumeBackup>,
+}
+
+impl AnonymousBackup {
+    /// The backup at a place.
+    pub fn at(&self, place: BackupPlace) -> Option<&VolumeBackup> {
+        match place {
+            BackupPlace::First => self.last_backup.as_ref(),
+            BackupPlace::Second => self.second_backup.as_ref(),
+        }
+    }
+
+    /// The same, to change it.
+    pub fn at_mut(&mut self, place: BackupPlace) -> &mut Option<VolumeBackup> {
+        match place {
+            BackupPlace::First => &mut self.last_backup,
+            BackupPlace::Second => &mut self.second_backup,
+        }
+    }
 }
 
 impl App {
+    /// The anonymous volumes of a mount point that have a backup at a place, the newest first. A second volume was replaced by the first, and was larger.
+    pub fn anonymous_backups_of(&self, mounted: &MountPoint, place: BackupPlace) -> Vec<&AnonymousBackup> {
+        let all = self.anonymous_backups.iter().rev();
+        let mut found: Vec<_> = all
+            .filter(|one| one.mounted == *mounted && one.at(place).is_some())
+            .collect();
+        found.sort_by_key(|one| std::cmp::Reverse(one.at(place).map(|backup| backup.time)));
+        found
+    }
+
     /// The ways out of an unfinished restore.
     pub fn restore_advice(&self) -> String {
         format!(
@@ -135,12 +184,18 @@ pub struct AppStatus {
     pub container_services: Vec<ServiceId>,
     /// The volumes and folders that its programs can't do without.
     pub volumes: Vec<AppVolume>,
+    /// Its other anonymous volumes. A volume that only an image declares is known from its first backup on.
+    pub anonymous_volumes: Vec<AppAnonymousVolume>,
+    /// What it mounts, but a restore does not bring back, as phrases: `the folder /srv/photos`.
+    pub left_out: Vec<String>,
     /// The reasons why it would not survive the loss of a board, as phrases.
     pub risks: Vec<String>,
     /// True if the cluster has too few managers to act on the loss of a manager by itself.
     pub lacks_managers: bool,
     /// The lost boards that have its data, or that its constraints ask for.
     pub lost_boards: Vec<String>,
+    /// The places of backups that are on a lost board, each with that board.
+    pub absent_places: Vec<(model::BackupPlace, String)>,
 }
 
 /// A volume or folder of an app.
@@ -163,7 +218,51 @@ pub struct AppVolume {
     pub second_backup: Option<VolumeBackup>,
 }
 
+/// An anonymous volume of an app.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppAnonymousVolume {
+    /// Its user.
+    pub mounted: MountPoint,
+    /// The volume, with its 64 digits as the name.
+    #[serde(flatten)]
+    pub volume: AppVolume,
+    /// The last backup of a larger volume whose place this volume has taken, as a new task starts with a new anonymous volume.
+    pub replaced_backup: Option<VolumeBackup>,
+}
+
 impl AppStatus {
+    /// All its volumes and folders, each with a name for people.
+    pub fn titled_volumes(&self) -> impl Iterator<Item = (String, &AppVolume)> {
+        let named = self.volumes.iter().map(|volume| (volume.name.clone(), volume));
+        let anonymous = self.anonymous_volumes.iter();
+        named.chain(anonymous.map(|one| {
+            (
+                format!("{} of {}", one.mounted.target, one.mounted.member),
+                &one.volume,
+            )
+        }))
+    }
+
+    /// The data that its last backup lacks, as sentences.
+    pub fn backup_gaps(&self, time: &dyn Fn(model::Timestamp) -> String) -> Vec<String> {
+        let left_out = (!self.left_out.is_empty())
+            .then(|| format!("A restore does not bring back {}.", self.left_out.join(", ")));
+        let replaced = self.anonymous_volumes.iter().filter_map(|one| {
+            let backup = one.replaced_backup.as_ref()?;
+            Some(format!(
+                "{} has a new anonymous volume at {}. The previous volume was larger, and was saved {} in the snapshot {:.8}.",
+                one.mounted.member,
+                one.mounted.target,
+                time(backup.time),
+                backup.snapshot
+            ))
+        });
+        left_out.into_iter().chain(replaced).collect()
+    }
+
     /// True if its programs would continue with all their data after the loss of any one board.
     pub fn survives(&self) -> bool {
         self.risks.is_empty() && !self.lacks_managers
@@ -176,30 +275,5 @@ impl AppStatus {
             (true, true) => "It would survive the loss of a worker. With fewer than three managers, a lost manager needs your help.".to_owned(),
             (false, _) => format!("It would not survive the loss of a board: {}.", self.risks.join("; ")),
         }
-    }
-
-    /// The ids of the backups that stand in for its lost volumes.
-    pub fn recovery_snapshots(&self) -> Vec<String> {
-        let lost = self.volumes.iter().filter(|volume| volume.is_lost);
-        lost.filter_map(|volume| Some(volume.last_backup.as_ref()?.snapshot.clone()))
-            .collect()
-    }
-
-    /// The data that the app loses if it continues from its backups, as sentences; empty if it loses none.
-    pub fn recovery_loss(&self, time: &dyn Fn(model::Timestamp) -> String) -> Vec<String> {
-        let (lost, kept): (Vec<_>, Vec<_>) = self.volumes.iter().partition(|volume| volume.is_lost);
-        let loss = |volume: &AppVolume| {
-            let since = time(volume.last_backup.as_ref()?.time);
-            Some(format!("All changes to {} since {since} are lost.", volume.name))
-        };
-        let mut lines: Vec<String> = lost.into_iter().filter_map(loss).collect();
-        if !lines.is_empty() && !kept.is_empty() {
-            let names: Vec<String> = kept.iter().map(|volume| volume.name.clone()).collect();
-            lines.push(format!(
-                "The newer data in {} stays, and may not match.",
-                first_names(&names)
-            ));
-        }
-        lines
     }
 }

@@ -12,11 +12,13 @@ mod app;
 pub mod backup_groups;
 mod deployment;
 mod operation;
+mod recovery_offer;
 pub mod rollout;
 
 pub use app::*;
 pub use deployment::*;
 pub use operation::*;
+pub use recovery_offer::RecoveryOffer;
 
 /// Compiles the JSON code of operations once, as [`model::json`] does for the other objects.
 #[doc(hidden)]

@@ -126,10 +126,12 @@ impl Operation {
         !self.status.state.has_ended() || self.status.step.is_some()
     }
 
-    /// True if this is a running restore whose commit will end that unfinished restore.
+    /// True if this is a restore that is under way, and will end that unfinished restore.
     pub fn completes(&self, unfinished: &RestoreApp) -> bool {
-        self.status.state == OperationState::Running
-            && matches!(self.spec, OperationSpec::RestoreApp(_))
+        matches!(
+            self.status.state,
+            OperationState::Running | OperationState::Finishing
+        ) && matches!(self.spec, OperationSpec::RestoreApp(_))
             && unfinished
                 .volumes
                 .iter()
@@ -216,7 +218,7 @@ impl OperationSpec {
             | Self::Restore(Restore { place, .. })
             | Self::RestoreApp(RestoreApp { place, .. })
             | Self::RestoreLost(RestoreLost { place, .. })
-            | Self::RecoverApp(RecoverApp { place, .. })
+            | Self::RestoreCluster(RestoreCluster { place, .. })
             | Self::PutBack(PutBack { place, .. })
             | Self::Rehearse(Rehearse { place, .. }) => *place,
             _ => BackupPlace::First,

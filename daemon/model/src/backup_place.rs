@@ -46,6 +46,14 @@ impl BackupPlace {
         }
     }
 
+    /// Its name in a sentence.
+    pub fn title(self) -> &'static str {
+        match self {
+            Self::First => "first place",
+            Self::Second => "second place",
+        }
+    }
+
     /// Follows the word "backup" in titles and messages.
     pub fn suffix(self) -> &'static str {
         match self {

@@ -33,6 +33,8 @@ pub enum SnapshotTag {
     Mounted,
     /// The [`MountPoint`] of an anonymous volume.
     Anonymous,
+    /// `all`, of an incomplete snapshot whose own files could all be read.
+    Read,
     /// Of the cluster: the number of its services and containers.
     Services,
     /// Of an image: its ID.
@@ -51,6 +53,7 @@ impl SnapshotTag {
             Self::Runs => "runs:",
             Self::Mounted => "mounted:",
             Self::Anonymous => "anonymous:",
+            Self::Read => "read:",
             Self::Services => "services:",
             Self::Image => "image:",
         }
@@ -85,7 +88,9 @@ impl MountPoint {
 
     /// The name under which a service gets the volume back, as `bramble app deploy` would give it. A new task would not find an anonymous volume again.
     pub fn volume_name(&self) -> String {
-        let words = self.target.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+        let words = self
+            .target
+            .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
         let words = words.filter(|word| !word.is_empty());
         Vec::from_iter([self.member.as_str()].into_iter().chain(words)).join("-")
     }

@@ -193,6 +193,12 @@ fn damage_is_named_and_healed(board: &Board, folder: &Path, key: &str) -> Result
 
     let restore = |more: &[&str]| bramble(board, &[&["restore", "--volume", "album"], more].concat());
     let count = |volume: &str| with_volume(board, volume, "ls /data | wc -l");
+    // Files under their saved names would be reused, and make up for the damage.
+    with_volume(
+        board,
+        "album",
+        "for photo in /data/*; do mv $photo $photo.jpg; done",
+    )?;
     contains(&restore(&["--replace"]).fails()?, "the volume stays as it is")?;
     let partial = restore(&["--as", "rest"]);
     assert_eq!(partial.code, Some(3), "{}", partial.stderr);

@@ -3,10 +3,10 @@
 use crate::backup::with_volume;
 use crate::backup_operations::Site;
 use crate::compose_apps::Project;
-use crate::data_disks::{command, condition};
+use crate::data_disks::command;
 use crate::operations::until_board_is_awaited;
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, manager_and_worker, notice_soon, until, words, words_with};
+use bramble_e2e::{TIMEOUT, docker, manager_and_worker, notice_soon, until, words, words_with};
 use lab::{Board, Lab, Repository, Running};
 
 /// `web` takes a while to stop, and then notes whether `db` still answers.
@@ -71,19 +71,21 @@ fn operations_take_turns_and_outlast_a_reboot() -> Result<()> {
     project.app("deploy").ok()?;
 
     lab.part("the order of stops", || dependants_stop_first(project))?;
-    lab.part("half a restore", || unfinished_restore_is_repeated(project, site))?;
+    lab.part("a cancelled restore", || {
+        cancelled_restore_changes_nothing(project, site)
+    })?;
     lab.part("a reboot", || restore_waits_for_its_board(site, manager, worker))?;
     lab.part("a long backup", || backup_yields_to_restore(project))?;
     lab.part("a removal", || removed_containers_stop_gracefully(project))
 }
 
 /// Starts a command of `bramble`.
-fn spawn(board: &Board, line: &str) -> Result<Running> {
+pub fn spawn(board: &Board, line: &str) -> Result<Running> {
     let program = board.daemon().display().to_string();
     board.spawn(&[vec![program.as_str()], words(line)].concat())
 }
 
-fn exits_with(lab: &Lab, mut running: Running, expected: i32) -> Result<()> {
+pub fn exits_with(lab: &Lab, mut running: Running, expected: i32) -> Result<()> {
     let ended = lab.wait_for("the command's end", TIMEOUT, || running.ended());
     let code = ended.with_context(|| running.said())?;
     ensure!(code == expected, "exit code {code}: {}", running.said());
@@ -109,11 +111,11 @@ fn dependants_stop_first(project: &Project<'_>) -> Result<()> {
     Ok(())
 }
 
-fn unfinished_restore_is_repeated(project: &Project<'_>, site: &Site<'_>) -> Result<()> {
+fn cancelled_restore_changes_nothing(project: &Project<'_>, site: &Site<'_>) -> Result<()> {
     let (lab, board) = (project.lab, project.board);
     in_web(project, "echo saved >/data/note")?;
     command(board, "backup shop").ok()?;
-    in_web(project, "echo later >/data/note")?;
+    in_web(project, "echo later >/data/note && touch /tmp/undisturbed")?;
     let obstacle = site.block()?;
     let restoring = spawn(board, "restore --app shop --yes")?;
     site.wait_until_blocked()?;
@@ -123,12 +125,13 @@ fn unfinished_restore_is_repeated(project: &Project<'_>, site: &Site<'_>) -> Res
     exits_with(lab, restoring, 4)?;
     drop(obstacle);
 
-    condition(lab, board, "restore-unfinished", true)?;
-    contains(&project.app("ls").ok()?, "half restored")?;
-    contains(&project.app("start shop").fails()?, "bramble restore --app shop")?;
+    assert_eq!(
+        in_web(project, "test -e /tmp/undisturbed && cat /data/note")?,
+        "later"
+    );
     command(board, "restore --app shop --yes").ok()?;
     assert_eq!(in_web(project, "cat /data/note")?, "saved");
-    condition(lab, board, "restore-unfinished", false)
+    Ok(())
 }
 
 fn restore_waits_for_its_board(site: &Site<'_>, manager: &Board, worker: &Board) -> Result<()> {

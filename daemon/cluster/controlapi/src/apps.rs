@@ -74,7 +74,8 @@ pub fn dismiss(view: &View, id: &ServiceId, now: Timestamp) -> Result<Transactio
     Ok(transaction)
 }
 
-/// The ids of the snapshots that must not be pruned: those of open or failed updates, and of open or unfinished restores.
+/// The ids of the snapshots that must not be pruned: those of open or failed updates, of open or unfinished restores, and those that a
+/// restore has passed over.
 pub fn protected_snapshots(view: &View) -> Vec<String> {
     let failures = view
         .services()
@@ -82,6 +83,17 @@ pub fn protected_snapshots(view: &View) -> Vec<String> {
     let unfinished = view.apps().filter_map(|app| app.unfinished_restore.as_ref());
     let mut all: Vec<String> = failures.flat_map(|failure| ids(&failure.snapshots)).collect();
     all.extend(unfinished.flat_map(|restore| ids(&restore.snapshots)));
+    let anonymous = view.apps().flat_map(|app| &app.anonymous_backups);
+    let last = anonymous.flat_map(|volume| [&volume.last_backup, &volume.second_backup]);
+    all.extend(last.flatten().map(|backup| backup.snapshot.clone()));
+    let first = view.backup_place(model::BackupPlace::First);
+    let held = first.and_then(|secret| model::settings::backup::HELD.get(&secret.spec));
+    all.extend(
+        held.unwrap_or_default()
+            .0
+            .into_iter()
+            .map(|one| one.backup.snapshot),
+    );
     for operation in view.operations().filter(|one| !one.status.state.has_ended()) {
         let status = &operation.status;
         all.extend(restored_by(&operation.spec));
@@ -102,6 +114,7 @@ fn restored_by(spec: &OperationSpec) -> Vec<String> {
     match spec {
         OperationSpec::Restore(spec) => vec![spec.snapshot.clone()],
         OperationSpec::RestoreLost(spec) => vec![spec.snapshot.clone()],
+        OperationSpec::PutBack(spec) => vec![spec.snapshot.clone()],
         OperationSpec::RestoreApp(spec) => ids(&spec.snapshots),
         OperationSpec::RecoverApp(spec) => spec.snapshots.clone(),
         _ => Vec::new(),
@@ -122,6 +135,7 @@ mod tests {
             node: "n1".into(),
             snapshot: "s1".to_owned(),
             time: NOW,
+            ..AppSnapshot::default()
         };
         let app = App {
             name: "shop".to_owned(),

@@ -112,7 +112,12 @@ pub fn cancel(view: &View, id: &OperationId, now: Timestamp) -> Result<Transacti
     let old = old.ok_or_else(|| Error::not_found(format!("operation {id}")))?;
     let mut transaction = Transaction::new();
     let is_running = old.status.state == OperationState::Running;
-    if old.status.state.is_committed() || is_running && old.status.phase == Phase::Removing {
+    let goes_only_forward = match old.status.phase {
+        Phase::Removing => true,
+        Phase::Restoring => old.status.has_staged(),
+        _ => false,
+    };
+    if old.status.state.is_committed() || is_running && goes_only_forward {
         let title = &old.title;
         return Err(Error::Conflict(format!(
             "\"{title}\" has taken effect and can no longer be cancelled"

@@ -51,9 +51,12 @@ pub use force_new_cluster::force_new_cluster;
 pub use manager::Manager;
 pub(crate) use manager::ManagerContext;
 pub use membership::{LocalNode, Promises, context};
-pub use plan::{RecoveryInput, place_volumes, prepare_recovery};
+pub use plan::{
+    RecoveryInput, RecoveryWay, RestoringBoard, complete_recovery, place_volumes, prepare_recovery,
+};
 pub use server::{generation, services};
 pub use standing::{MAX_REMOVED, standing};
+pub use state::View;
 pub use transport::{Addresses, RaftTransport, Removed, Superseded};
 
 #[cfg(test)]

@@ -57,8 +57,8 @@ pub use draft::{
 };
 pub use local_volumes::{DataWait, data_waits};
 pub use operations::{
-    RecoveryInput, RehearsalCopy, check_operation, equal_operation, image_updates, place_volumes,
-    prepare_recovery, rehearsal_copy, volumes_saved_by,
+    RecoveryInput, RecoveryWay, RehearsalCopy, RestoringBoard, check_operation, complete_recovery,
+    equal_operation, image_updates, place_volumes, prepare_recovery, rehearsal_copy, volumes_saved_by,
 };
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;

@@ -117,7 +117,7 @@ impl Site {
                     name: name.clone(),
                     node: node.clone(),
                     snapshot: Some(format!("{name}-{node}")),
-                    bytes: 0,
+                    ..SavedVolume::default()
                 }));
         };
         match (node, step) {
@@ -125,11 +125,13 @@ impl Site {
             (None, BackupStep::SaveTogether(shares)) => {
                 shares.iter().for_each(|(node, share)| save(node, share))
             }
-            (Some(node), BackupStep::Restore { restore, .. }) => {
-                let runs = |task: &Task| self.simulated.seen(task).state == TaskState::Running;
-                let mut tasks = self.simulated.view.tasks();
-                assert!(!tasks.any(|task| runs(task) && task.spec.mounts_volume(&restore.volume)));
-                self.steps.push(format!("restore {} on {node}", restore.snapshot));
+            (Some(node), BackupStep::Stage(Staging { volumes, pass })) => {
+                for restore in volumes.iter().filter(|_| *pass == StagingPass::Seal) {
+                    let runs = |task: &Task| self.simulated.seen(task).state == TaskState::Running;
+                    let mut tasks = self.simulated.view.tasks();
+                    assert!(!tasks.any(|task| runs(task) && task.spec.mounts_volume(&restore.volume)));
+                    self.steps.push(format!("restore {} on {node}", restore.snapshot));
+                }
             }
             other => panic!("{other:?}"),
         }
@@ -286,9 +288,13 @@ fn a_failure_is_rolled_back_offers_the_data_and_is_not_retried() {
         site.steps.clear();
         site.restore().unwrap();
         site.pass(90);
-        let restored = protected.iter().rev();
-        let restored = restored.map(|id| format!("restore {id} on {}", &id[id.len() - 2..]));
-        assert_eq!(site.steps, restored.collect::<Vec<_>>(), "{words:?}");
+        let restored = protected
+            .iter()
+            .map(|id| format!("restore {id} on {}", &id[id.len() - 2..]));
+        let mut restored = Vec::from_iter(restored);
+        restored.sort();
+        site.steps.sort();
+        assert_eq!(site.steps, restored, "{words:?}");
         assert_eq!(
             (site.states(), site.images()),
             (vec![Failed, Done], old),

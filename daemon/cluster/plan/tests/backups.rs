@@ -129,6 +129,7 @@ fn saves(step: &Step) -> Result<BackupOutput, String> {
     let node = step.node.iter().filter(|node| **node != node_id(1));
     let volumes = node
         .map(|node| SavedVolume {
+            mounted: None,
             name: "db".to_owned(),
             node: node.clone(),
             snapshot: Some(format!("{:0>64}", &node.as_str()[1..])),
@@ -450,4 +451,46 @@ fn a_scheduled_backup_is_followed_by_a_rehearsal_once_a_month() {
         simulated.settle();
     }
     assert!(matches!(nights_with_one[..], [0, 30 | 31]), "{nights_with_one:?}");
+}
+
+#[test]
+fn a_folder_is_put_back_in_one_step_while_its_app_runs() {
+    let mut simulated = cluster(&[]);
+    let spec = PutBack {
+        snapshot: "a".repeat(64),
+        volume: "db".to_owned(),
+        node: node_id(2),
+        from: "/album".to_owned(),
+        to: "/album".to_owned(),
+        ..PutBack::default()
+    };
+    let outside = PutBack {
+        from: "/../../other".to_owned(),
+        ..spec.clone()
+    };
+    start(&mut simulated, OperationSpec::PutBack(outside)).unwrap_err();
+    let tasks = |simulated: &SimulatedCluster| {
+        let all = simulated.tasks(&simulated.service("db").unwrap().id).into_iter();
+        Vec::from_iter(all.filter(|task| task.is_wanted()).map(|task| task.id))
+    };
+    let before = tasks(&simulated);
+    for (lost, state) in [
+        (None, OperationState::Done),
+        (Some("album/a"), OperationState::Incomplete),
+    ] {
+        let id = start(&mut simulated, OperationSpec::PutBack(spec.clone())).unwrap();
+        let steps = perform(&mut simulated, |_| {
+            Ok(BackupOutput {
+                failures: lost.into_iter().map(str::to_owned).collect(),
+                ..BackupOutput::default()
+            })
+        });
+        assert_eq!(steps.len(), 1, "{steps:?}");
+        let ended = simulated.view.operations().find(|one| one.id == id).unwrap();
+        assert_eq!(ended.status.state, state);
+    }
+    assert_eq!(tasks(&simulated), before);
+    trust(&mut simulated, TrustedWorkers::None);
+    let refused = start(&mut simulated, OperationSpec::PutBack(spec)).unwrap_err();
+    assert!(refused.contains("board-2 is a worker that"), "{refused}");
 }

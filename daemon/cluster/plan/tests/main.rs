@@ -7,6 +7,7 @@
 mod app_updates;
 mod architectures;
 mod backups;
+mod cluster_restores;
 mod cost;
 mod data_disks;
 mod disasters;
@@ -16,7 +17,9 @@ mod networks;
 mod operations;
 mod owner;
 mod quorum;
+mod rehearsals;
 mod restarts;
+mod restores;
 mod scenarios;
 mod simulated;
 mod simulation;

@@ -9,7 +9,7 @@ use serde_json::json;
 use state::Transaction;
 
 /// Gives a member's task a volume that only its image declares.
-fn give_anonymous(home: &mut Home, member: &str, digit: &str, bytes: u64) {
+pub fn give_anonymous(home: &mut Home, member: &str, digit: &str, bytes: u64) {
     let node = home.running(member)[0].node_id.clone().unwrap();
     let now = home.running(member)[0].made_at();
     home.simulated.disks.anonymous.insert(node.clone(), now);

@@ -135,7 +135,7 @@ fn a_half_restored_app_stays_down_and_unsaved_even_if_it_is_installed_again() {
     let home = &mut Home::new(1, Some(2));
     home.back_up();
     let saved = home.status().volumes;
-    home.unreadable = Some("photos");
+    home.simulated.disks.fails_next_swap = true;
     home.carry_out(&home.last_restore().unwrap()).unwrap_err();
     assert!(
         home.carry_out(&backup_of(APP))
@@ -242,11 +242,10 @@ fn a_backup_that_yields_to_a_move_saves_the_divided_app_at_one_moment() {
 fn an_app_that_was_half_restored_runs_after_the_restore_of_its_cluster() {
     let home = &mut Home::new(1, Some(2));
     home.back_up();
-    home.unreadable = Some("photos");
+    home.simulated.disks.fails_next_swap = true;
     home.carry_out(&home.last_restore().unwrap()).unwrap_err();
     home.carry_out(&OperationSpec::Backup(Backup::default()))
         .unwrap_err();
-    home.unreadable = None;
     let id = home.burn_down(["board-1", "board-2"]);
     home.follow(&id).unwrap();
     home.until_running();

@@ -283,7 +283,8 @@ fn an_app_continues_only_from_the_backups_that_its_owner_saw() {
             .contains("have changed since you were asked")
     );
     assert_eq!(
-        home.status().recovery_loss(&|_| "then".to_owned())[0],
+        home.status()
+            .recovery_loss(&home.status().recovery_offers()[0], &|_| "then".to_owned())[0],
         "All changes to photos since then are lost."
     );
     home.carry_out(&home.recovery(1)).unwrap();
@@ -325,11 +326,10 @@ fn a_restore_that_ends_halfway_leaves_the_app_stopped() {
     home.bad_release = Some(2);
     let update = home.publish(&["web"]);
     home.carry_out(&update).unwrap_err();
-    home.unreadable = Some("photos");
+    home.simulated.disks.fails_next_swap = true;
     home.carry_out(&home.offered_restore()).unwrap_err();
     home.pass(15);
     assert!(home.status().app.unfinished_restore.is_some() && home.running("shop_db").is_empty());
-    home.unreadable = None;
     home.carry_out(&home.offered_restore()).unwrap();
     home.until_running();
     assert!(home.migrated.is_empty());

@@ -80,14 +80,16 @@ fn has_replaced_keys(keys: &ClusterKeys) -> bool {
     !keys.replaced_join_keys.is_empty()
 }
 
-fn is_staging(action: &Action) -> bool {
-    matches!(action, Action::Backup(BackupStep::Stage(_)))
-}
-
 fn format_of_operation(operation: &Operation) -> Format {
-    let steps = operation.status.step.iter();
-    if matches!(operation.spec, OperationSpec::RemoveApp(_) | OperationSpec::PutBack(_))
-        || steps.map(|step| &step.action).any(is_staging)
+    if matches!(
+        operation.spec,
+        OperationSpec::RemoveApp(_) | OperationSpec::PutBack(_)
+    ) || operation.status.has_staged()
+        || operation
+            .status
+            .remaining
+            .iter()
+            .any(|step| matches!(step.action, Action::ReadLog(_)))
         || operation.status.state == OperationState::Incomplete
     {
         return Format::Claims;

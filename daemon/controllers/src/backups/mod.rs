@@ -6,7 +6,7 @@
 //!        ├─ save: this board's volumes ──────────── moment ─┬─ pause: containers that use them
 //!        ├─ images: those that users have named             └─ barriers: with other boards
 //!        ├─ cluster: a manager's store and keys
-//!        └─ restore: a volume
+//!        └─ restore: volumes
 //!  disaster_recovery: this board becomes the manager of a saved cluster
 //! ```
 
@@ -38,11 +38,13 @@ use backup::place::{Access, Location, Place, Way, without_password};
 use backup::{Depth, Retention};
 use bytes::Bytes;
 use containers::Cluster as _;
-use model::Node;
+use model::{Node, NodeState};
 use serde_json::{Value, json};
 use server::Error;
 use server::backend::Stream;
 use server::backend::backups::{BackupAction, BackupRequest};
+use server::peers::{Target, calls};
+use std::time::Duration;
 
 /// The repository that a request names.
 struct Repository {
@@ -87,11 +89,17 @@ impl Backend {
                 let members = self.members().await?;
                 let Some(node) = Node::named(&members, &board) else {
                     return Err(Error::NotFound(format!(
-                        "{text}: the cluster has no board {board}"
+                        "{text}: the cluster has no board {board}. If that board had the backups, {}",
+                        advice_to_move(text)
                     )));
                 };
                 if self.is_me(node) {
                     Way::Folder(folder)
+                } else if self.is_down(node).await {
+                    return Err(Error::Unavailable(format!(
+                        "the backups are on {board}, which does not answer: switch it on, or {}",
+                        advice_to_move(text)
+                    )));
                 } else {
                     let folder: String =
                         form_urlencoded::byte_serialize(folder.as_os_str().as_encoded_bytes()).collect();
@@ -107,6 +115,33 @@ impl Backend {
             way,
             access,
         })
+    }
+}
+
+/// The wait for the leader's word on a board. Without that word, the board is simply asked.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+impl Backend {
+    /// Of the managers, only the leader knows which boards are down.
+    async fn is_down(&self, node: &Node) -> bool {
+        let is_down = |node: &Node| node.status.state == NodeState::Down;
+        if self.manager().ok().is_none_or(|manager| manager.leads()) {
+            return is_down(node);
+        }
+        let peers = self.peers();
+        let all = tokio::time::timeout(STATUS_TIMEOUT, peers.call(Target::Leader, calls::nodes())).await;
+        all.into_iter()
+            .flatten()
+            .flatten()
+            .any(|one| one.id == node.id && is_down(&one))
+    }
+}
+
+/// The way to a repository whose board is lost. Only a data disk takes its place of backups along.
+fn advice_to_move(location: &str) -> &'static str {
+    match model::DiskLocation::parse(location) {
+        Some(_) => "plug its disk into another board",
+        None => "plug its disk into another board, and choose the folder there as the place of backups",
     }
 }
 

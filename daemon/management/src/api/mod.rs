@@ -11,7 +11,7 @@ pub use call::{Call, Route};
 
 use crate::{
     AppStatus, BundleManifest, Deployment, DeploymentReview, ImageUpdateStatus, Operation, OperationSpec,
-    RestoreClusterRequest,
+    RestoreClusterPlan, RestoreClusterRequest,
 };
 use call::routes;
 use model::alert::{AlertOptions, AlertPing, AlertStatus, AlertTarget, TestResult};
@@ -148,7 +148,9 @@ routes! {
     Admin POST "/bramble/backup" set_backup_place() with (SecretSpec) -> ();
     /// Has the board perform an `Action` on a `Repository` with its `Key`. Lines of the reply report progress, and the last one the result.
     Admin POST "/bramble/board/backup" backup_work() with (Value) -> Value;
-    /// Makes the board the manager of a saved cluster, and returns the operation that brings the rest back.
+    /// Says what the restore of a cluster would do, and changes nothing.
+    Admin POST "/bramble/board/restore-cluster/plan" plan_cluster_restore() with (RestoreClusterRequest) -> RestoreClusterPlan;
+    /// Makes the board the manager of a saved cluster, and returns the operation that brings the rest back. If that cluster is running, the operation only brings back what is missing.
     Admin POST "/bramble/board/restore-cluster" restore_cluster() with (RestoreClusterRequest) -> OperationId;
 
     // === Settings ===

@@ -42,11 +42,11 @@ pub struct RecoverApp {
     pub app: String,
     /// The board that gets the lost volumes.
     pub to: NodeId,
-    /// [`crate::AppStatus::recovery_snapshots`]: the user's consent is for these backups.
+    /// [`crate::RecoveryOffer::snapshots`]: the user's consent is for these backups. They also choose the place.
     pub snapshots: Vec<String>,
-    /// The place that has them.
-    #[serde(skip_serializing_if = "model::BackupPlace::is_first")]
-    pub place: model::BackupPlace,
+    /// As in [`crate::RestoreApp`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub passed_over: Vec<model::AppSnapshot>,
 }
 
 /// The removal of an app, a stack or a project of `docker compose`.

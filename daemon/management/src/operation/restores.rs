@@ -1,6 +1,6 @@
 //! Restores as operations: of volumes, which are staged and then swapped, and of a file or folder within a volume.
 
-use model::{BackupPlace, MountPoint, NodeId, VolumeId};
+use model::{AppSnapshot, BackupPlace, MountPoint, NodeId, VolumeId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -19,6 +19,9 @@ pub struct RestoreLost {
     pub place: BackupPlace,
     /// The board that fills the new volume; the plan chooses one if it is empty.
     pub node: NodeId,
+    /// As in [`crate::RestoreApp`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub passed_over: Vec<AppSnapshot>,
 }
 
 /// The restore of a volume.
@@ -46,6 +49,9 @@ pub struct Restore {
     pub place: BackupPlace,
     /// Of a service's anonymous volume: the service mounts the restored volume there from now on.
     pub mounted: Option<MountPoint>,
+    /// As in [`crate::RestoreApp`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub passed_over: Vec<AppSnapshot>,
 }
 
 /// One board's share of the restore of several volumes.

@@ -65,6 +65,13 @@ impl OperationStatus {
         }
     }
 
+    /// True of an app's restore that stages its files. Once it replaces a volume, it can't be cancelled.
+    pub fn has_staged(&self) -> bool {
+        self.app
+            .as_ref()
+            .is_some_and(|progress| !progress.staged_on.is_empty())
+    }
+
     /// True while the operation waits for claims that another operation has.
     pub fn is_queued(&self) -> bool {
         self.waiting

@@ -5,6 +5,7 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
+use std::collections::BTreeSet;
 
 /// The update of a service to another digest of its tag.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,6 +62,15 @@ pub struct AppProgress {
     pub snapshots: Vec<AppSnapshot>,
     /// Set while an update keeps the app stopped, so that all its volumes are saved at one moment.
     pub stop: Option<AppStop>,
+    /// Of a restore: the boards that were asked to stage files.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub staged_on: BTreeSet<NodeId>,
+    /// Of a restore: the volumes that have come through the current pass, each with its board.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub passed: BTreeSet<(String, NodeId)>,
+    /// Of a restore: the snapshots that have taken their volumes' places.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub replaced: Vec<AppSnapshot>,
 }
 
 /// One service's share in an update.

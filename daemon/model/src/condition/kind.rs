@@ -181,6 +181,8 @@ kinds! {
     BackupSharesDisk = "backup-shares-disk", Warning;
     /// The place of backups has those of another cluster, and the schedule waits for a user's decision.
     BackupOfOtherCluster = "backup-of-other-cluster", Warning;
+    /// A restore has passed over newer backups of the volume, which are kept until the owner decides.
+    BackupPassedOver = "backup-passed-over", Warning;
     /// An app did not become healthy on its last backup.
     RehearsalFailed = "rehearsal-failed", Warning;
     /// Volumes have files and no backup.

@@ -58,6 +58,8 @@ pub enum RemedyAction {
     BackUp,
     /// Brings back the cluster whose backups are at the place.
     RestoreCluster,
+    /// Lets the backups of the volume that the target names expire, which a restore has passed over.
+    ReleaseBackups,
     /// Updates the boards to the latest release.
     InstallRelease,
     /// Sets the floating address.

@@ -1,7 +1,7 @@
 //! A place of backups: its settings, and the state that the leader notes beside them. The first place has the schedule of both.
 
 use super::{Audience, Row, Setting, Value, table};
-use crate::{BackupPlace, Hidden, Labels, SecretSpec, Timestamp};
+use crate::{BackupPlace, HeldSnapshots, Hidden, Labels, SecretSpec, Timestamp};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 table! {
@@ -25,6 +25,8 @@ table! {
     FAILURES: usize = "bramble.backup.failures", Users;
     /// The damage that the last check has found.
     DAMAGED: String = "bramble.backup.damaged", Users;
+    /// Of the first place: the snapshots of both places that restores have passed over.
+    HELD: HeldSnapshots = "bramble.backup.held", Users;
 }
 
 /// The secret of a place. Its data are the repository's key and, on a second line, the server's credentials.

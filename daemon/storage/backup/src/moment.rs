@@ -284,7 +284,11 @@ impl Part {
         // An earlier pass may have the files that the last one could not read.
         let superseded = self.provisional.iter().filter(|_| own.is_empty());
         let problems = if own.is_empty() { reasons } else { &own };
-        let saved = opened.write_snapshot(self.base.clone(), &self.saving, problems.to_vec(), self.added)?;
+        let mut snapshot = self.base.clone();
+        if own.is_empty() && !reasons.is_empty() {
+            snapshot.tags.add(model::SnapshotTag::Read.with("all"));
+        }
+        let saved = opened.write_snapshot(snapshot, &self.saving, problems.to_vec(), self.added)?;
         for id in superseded.filter_map(|id| id.parse().ok()) {
             opened.storage.discard(Kind::Snapshot, &id)?;
         }

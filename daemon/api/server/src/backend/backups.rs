@@ -4,7 +4,7 @@ use super::Stream;
 use crate::Error;
 use async_trait::async_trait;
 use bytes::Bytes;
-use management::{RestoreClusterRequest, SavedApp};
+use management::{RestoreClusterPlan, RestoreClusterRequest, SavedApp};
 use model::{ClusterMark, Hidden, NodeId, OperationId};
 use serde::{Deserialize, Serialize};
 
@@ -116,6 +116,9 @@ pub enum BackupAction {
 pub trait Backups: Send + Sync {
     /// Works on a repository. The answer comes as lines of JSON, or is a file's content.
     async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error>;
+    /// Says what [`Self::restore_cluster`] would do.
+    async fn plan_cluster_restore(&self, request: RestoreClusterRequest)
+    -> Result<RestoreClusterPlan, Error>;
     /// Makes this board the manager of a saved cluster, and restarts its daemon. Returns the operation that restores the rest.
     async fn restore_cluster(&self, request: RestoreClusterRequest) -> Result<OperationId, Error>;
     /// Has this board give up its cluster, once the restored manager with this ID is there to be joined.

@@ -107,6 +107,12 @@ pub fn operations() -> Call<Vec<Operation>> {
     Call::list_of(api::operations(), MAX_LIST)
 }
 
+/// The secret of a place of backups.
+pub fn backup_place(place: model::BackupPlace) -> Call<model::Secret> {
+    let call = api::backup_place((!place.is_first()).then_some("second"));
+    Call::new(Method::GET, &call.uri).json()
+}
+
 /// The local volumes and folders of all nodes.
 pub fn local_volumes() -> Call<Vec<LocalVolume>> {
     Call::list_of(api::local_volumes(), MAX_LIST)
@@ -370,6 +376,22 @@ pub fn backup_work(request: &BackupRequest) -> Call<Stream<String>> {
     Call::new(Method::POST, BACKUP_WORK_ROUTE)
         .body(request)
         .lines(MAX_LINE)
+}
+
+/// Asks the leader of a running cluster what that cluster's restore would do.
+pub fn plan_cluster_restore(
+    request: &management::RestoreClusterRequest,
+) -> Call<management::RestoreClusterPlan> {
+    Call::new(Method::POST, "/bramble/board/restore-cluster/plan")
+        .body(request)
+        .json()
+}
+
+/// Has that leader begin the restore.
+pub fn restore_cluster(request: &management::RestoreClusterRequest) -> Call<model::OperationId> {
+    Call::new(Method::POST, "/bramble/board/restore-cluster")
+        .body(request)
+        .json()
 }
 
 /// Has a board give up its cluster for the restored one that has this manager.

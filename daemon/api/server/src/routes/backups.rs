@@ -11,7 +11,7 @@ use axum::routing::{any, get, post};
 use httpd::HttpError;
 use httpd::body::{JsonBody, incoming, stream};
 use httpd::json_lines::lines;
-use management::{BACKUP_WORK_ROUTE, RestoreClusterRequest};
+use management::{BACKUP_WORK_ROUTE, RestoreClusterPlan, RestoreClusterRequest};
 use model::{BackupPlace, NodeId, OperationId, Secret, SecretId, SecretSpec};
 use serde::Deserialize;
 
@@ -25,6 +25,7 @@ pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
         .route(BACKUP_WORK_ROUTE, post(work))
         .route("/bramble/board/restore-cluster", post(restore_cluster))
+        .route("/bramble/board/restore-cluster/plan", post(plan_cluster_restore))
         .route("/bramble/board/rejoin", post(rejoin))
         .route("/bramble/board/repository/{folder}/", any(repository))
         .route("/bramble/board/repository/{folder}/{*file}", any(repository))
@@ -62,6 +63,13 @@ async fn restore_cluster(
     JsonBody(request): JsonBody<RestoreClusterRequest>,
 ) -> Result<Json<OperationId>, HttpError> {
     Ok(Json(state.backend.restore_cluster(request).await?))
+}
+
+async fn plan_cluster_restore(
+    State(state): State<ApiState>,
+    JsonBody(request): JsonBody<RestoreClusterRequest>,
+) -> Result<Json<RestoreClusterPlan>, HttpError> {
+    Ok(Json(state.backend.plan_cluster_restore(request).await?))
 }
 
 async fn rejoin(State(state): State<ApiState>, JsonBody(manager): JsonBody<NodeId>) {

@@ -154,27 +154,31 @@ pub(super) fn one(app: &App, version: Option<&Version>, waiting: &[Waiting]) -> 
 
 /// The place of an app's data, and what the loss of a board would mean.
 fn data(status: &AppStatus) -> Vec<String> {
-    let row = |volume: &AppVolume| {
+    let row = |(title, volume): (String, &AppVolume)| {
         let lost = if volume.is_lost { " (lost)" } else { "" };
         let saved = volume
             .last_backup
             .as_ref()
             .map(|backup| ago(backup.time, Timestamp::now()));
         [
-            volume.name.clone(),
+            title,
             volume.boards.join(", ") + lost,
             saved.unwrap_or_else(|| "never".to_owned()),
         ]
     };
     let mut lines = vec![String::new()];
-    if !status.volumes.is_empty() {
+    if status.titled_volumes().next().is_some() {
         lines.extend(table(
             ["DATA", "BOARDS", "LAST BACKUP"],
-            status.volumes.iter().map(row).collect(),
+            status.titled_volumes().map(row).collect(),
         ));
         lines.push(String::new());
     }
-    if status.volumes.iter().any(|volume| volume.last_backup.is_some()) {
+    lines.extend(status.backup_gaps(&|time| ago(time, Timestamp::now())));
+    if status
+        .titled_volumes()
+        .any(|(_, volume)| volume.last_backup.is_some())
+    {
         lines.push(management::Rehearsals::summary(
             status.app.rehearsals.as_ref(),
             &|time| ago(time, Timestamp::now()),

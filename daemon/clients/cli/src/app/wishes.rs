@@ -8,8 +8,9 @@ use crate::terminal::show_progress;
 use anyhow::Context as _;
 use clap::Subcommand;
 use client::ApiClient;
-use management::{AppStatus, MoveApp, OperationSpec, ProtectApp, RecoverApp};
+use management::{AppStatus, MoveApp, OperationSpec, ProtectApp, RecoverApp, RecoveryOffer};
 use model::{Node, NodeId};
+use workflows::backup::passed_over;
 
 /// The subcommands.
 #[derive(Subcommand)]
@@ -67,6 +68,9 @@ pub enum Command {
         app: String,
         /// The board that gets the lost volumes.
         board: String,
+        /// Use the second place of backups [default: only if the first is lost too, or lacks a backup].
+        #[arg(long)]
+        second: bool,
         /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,
@@ -128,7 +132,12 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
             println!("{}", status(api, &app).await?.survival());
             Ok(())
         }
-        Command::Continue { app, board, yes } => Box::pin(recover(api, &app, &board, yes)).await,
+        Command::Continue {
+            app,
+            board,
+            second,
+            yes,
+        } => Box::pin(recover(api, (&app, &board), second, yes)).await,
     }
 }
 
@@ -166,26 +175,48 @@ async fn stop(api: &ApiClient, app: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn recover(api: &ApiClient, app: &str, board: &str, is_confirmed: bool) -> anyhow::Result<()> {
+async fn recover(
+    api: &ApiClient,
+    (app, board): (&str, &str),
+    from_second: bool,
+    is_confirmed: bool,
+) -> anyhow::Result<()> {
     let (status, to) = (status(api, app).await?, board_id(api, board).await?);
-    let loss = status.recovery_loss(&|time| time.strftime("%Y-%m-%d %H:%M UTC").to_string());
-    if !loss.is_empty() && !is_confirmed {
-        let boards = status.lost_boards.join(" and ");
-        confirm(&format!(
-            "{}\nIf {boards} can be repaired, wait for that instead. Continue?",
-            loss.join("\n")
-        ))?;
+    let offers = status.recovery_offers();
+    let offer = offers
+        .iter()
+        .find(|offer| !from_second || !offer.place.is_first() || offer.backups.is_empty());
+    anyhow::ensure!(
+        offer.is_some() || offers.is_empty(),
+        "the second place is away, or lacks a backup of {app}: omit --second"
+    );
+    // Without an offer, the leader says what is missing.
+    let mut spec = RecoverApp {
+        app: app.to_owned(),
+        to,
+        snapshots: offer.map(RecoveryOffer::snapshots).unwrap_or_default(),
+        passed_over: Vec::new(),
+    };
+    let newer = Box::pin(passed_over::by_recovery(api, &spec)).await;
+    spec.passed_over = match newer {
+        Err(error) if offers.len() > 1 && !from_second => anyhow::bail!(
+            "{error:#}. The second place has backups too: bramble app continue {app} {board} --second"
+        ),
+        newer => newer?,
+    };
+    if let Some(offer) = offer.filter(|offer| !offer.backups.is_empty()) {
+        println!("The backups are from the {}.", offer.place.title());
+        let loss = status.recovery_loss(offer, &|time| time.strftime("%Y-%m-%d %H:%M UTC").to_string());
+        let newer = spec.passed_over.iter().map(passed_over::notice);
+        loss.into_iter().chain(newer).for_each(|line| println!("{line}"));
+        if !is_confirmed {
+            let boards = status.lost_boards.join(" and ");
+            confirm(&format!(
+                "If {boards} can be repaired, wait for that instead. Continue?"
+            ))?;
+        }
     }
-    let snapshots = status.recovery_snapshots();
-    run_operation(
-        api,
-        &OperationSpec::RecoverApp(RecoverApp {
-            app: app.to_owned(),
-            to,
-            snapshots,
-        }),
-    )
-    .await?;
+    run_operation(api, &OperationSpec::RecoverApp(spec)).await?;
     match status.app.spec.is_stopped {
         true => Ok(()),
         false => wait_until_running(api, app).await,

@@ -1,22 +1,21 @@
 //! The options of `bramble restore` for backups, and `--volume`, which restores a volume or one of its files.
 
 use super::access::S3Options;
-use super::{restore_app, restore_cluster, restore_lost, snapshots};
+use super::{restore_app, restore_cluster, restore_lost};
 use crate::operation::{carry_out, ending};
 use anyhow::{Context as _, anyhow};
 use clap::Args;
 use client::ApiClient;
 use management::api;
 use management::{OperationSpec, OperationState};
-use model::{BackupPlace, LocalVolume, Node};
+use model::BackupPlace;
 use serde_json::Value;
 use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use tokio::signal::unix::{SignalKind, signal};
-use workflows::backup::restore::{Wanted, choose, locate};
+use workflows::backup::restore::{Wanted, find, locate};
 use workflows::backup::snapshots::read_request;
-use workflows::backup::{Settings, Snapshot};
 
 /// Options of `bramble restore` for backups.
 #[derive(Args)]
@@ -40,9 +39,12 @@ pub struct Restore {
     /// Volume to skip, for example because no board has room for it. Can be repeated.
     #[arg(long, value_name = "VOLUME", requires = "cluster")]
     without: Vec<String>,
+    /// Replace the apps and settings of a cluster that was restored before, instead of bringing back only what is missing.
+    #[arg(long, requires = "cluster")]
+    start_over: bool,
     #[command(flatten)]
     s3: S3Options,
-    /// Restore from the second place of backups.
+    /// Restore from the second place of backups [default: only if the first is away or lacks the backup].
     #[arg(long, conflicts_with = "cluster", requires = "from-backup")]
     second: bool,
     /// Backup to restore, by ID or ID prefix [default: the last complete backup].
@@ -128,25 +130,19 @@ async fn run(arguments: &Restore) -> anyhow::Result<()> {
             (place, &arguments.s3),
             wanted.snapshot,
             &arguments.without,
+            arguments.start_over,
         ))
         .await;
     }
     let (source, name) = (wanted.volume, wanted.name());
-    let settings = Settings::of(&api_client, wanted.place).await?;
-    let listing = snapshots(&api_client, &settings).await?;
-    let all = wanted
-        .snapshot
-        .map_or_else(|| listing.candidates(), |_| listing.snapshots.clone());
-    let nodes: Vec<Node> = api_client.get("/nodes").await?;
-    let volumes: Vec<LocalVolume> = api_client.call(api::local_volumes()).await?;
-    let local = |name: &str| volumes.iter().find(|volume| volume.name == name);
-    let (snapshot, copy) = choose(&wanted, &all, local(source), &nodes)?;
-    warn_of_defects(snapshot, &all);
+    let found = Box::pin(find(&api_client, &wanted)).await?;
+    found.notices.iter().for_each(|notice| eprintln!("{notice}"));
+    let snapshot = &found.backup.snapshot;
     if let Some(file) = &arguments.file {
-        let request = read_request(&settings, "file", (&snapshot.id, source), file);
+        let request = read_request(&found.settings, "file", (&snapshot.id, source), file);
         return write_file(&api_client, &request, arguments.output.as_deref()).await;
     }
-    let (spec, node) = locate(&api_client, &wanted, (snapshot, copy), &volumes, &nodes).await?;
+    let (spec, node) = Box::pin(locate(&api_client, &wanted, &found)).await?;
     let restored = match carry_out(&api_client, &OperationSpec::Restore(spec)).await {
         Err(error) if ending(&error) != OperationState::Incomplete => return Err(error),
         ended => ended.map(drop),
@@ -158,23 +154,6 @@ async fn run(arguments: &Restore) -> anyhow::Result<()> {
     restored.with_context(|| {
         format!("{name} lacks the files listed above (see bramble backup ls for other backups)")
     })
-}
-
-/// Warns of defects in the chosen backup, and in later backups that were skipped.
-fn warn_of_defects(snapshot: &Snapshot, all: &[Snapshot]) {
-    let of_volume = all
-        .iter()
-        .filter(|one| one.path == snapshot.path && one.host == snapshot.host);
-    for one in of_volume.skip_while(|one| one.id != snapshot.id) {
-        let Some(defect) = one.defect() else { continue };
-        let (id, time) = (one.id.get(..8).unwrap_or_default(), &one.time);
-        match one.id == snapshot.id {
-            true => eprintln!("The backup from {time} is {defect}. See bramble backup ls for other backups"),
-            false => {
-                eprintln!("A later backup, from {time}, is {defect}. To use it anyway, pass --snapshot {id}")
-            }
-        }
-    }
 }
 
 async fn write_file(api_client: &ApiClient, request: &Value, output: Option<&Path>) -> anyhow::Result<()> {

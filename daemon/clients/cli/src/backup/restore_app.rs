@@ -5,7 +5,7 @@ use crate::question::confirm;
 use client::ApiClient;
 use management::OperationSpec;
 use model::{BackupPlace, SnapshotTag};
-use workflows::backup::restore::plan_app;
+use workflows::backup::restore_app::{Planned, plan};
 
 pub(super) async fn run(
     api_client: &ApiClient,
@@ -13,15 +13,16 @@ pub(super) async fn run(
     (snapshot, place): (Option<&str>, BackupPlace),
     is_confirmed: bool,
 ) -> anyhow::Result<()> {
-    let (spec, saved) = plan_app(api_client, app, snapshot, place).await?;
+    let Planned { spec, saved, notices } = Box::pin(plan(api_client, app, snapshot, place)).await?;
     let time = saved.timestamp().strftime("%Y-%m-%d %H:%M:%S UTC");
     println!(
-        "{app} stops, and loses all changes since {time} in {}.",
+        "{app} loses all changes since {time} in {}. It stops once the files are fetched.",
         spec.volumes.join(", ")
     );
     if let Some(version) = saved.tag(SnapshotTag::Version) {
         println!("Its version {version} wrote these files. If it has an older image now, update it first.");
     }
+    notices.iter().for_each(|notice| println!("{notice}"));
     if !is_confirmed {
         confirm("Restore this backup?")?;
     }

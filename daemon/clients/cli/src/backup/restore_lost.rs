@@ -1,14 +1,14 @@
 //! `bramble restore --lost`: restores replicated volumes from their last backups, after all their boards are lost.
 
 use super::lost::{is_undecided, lost, newer_files};
-use super::snapshots;
 use crate::operation::{carry_out, ending};
 use crate::question::confirm;
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use client::ApiClient;
 use management::{OperationSpec, OperationState, RestoreLost};
 use model::{BackupPlace, Node, ReplicatedVolume, is_being_filled};
-use workflows::backup::{Settings, Snapshot, choice};
+use workflows::backup::snapshots::Listing;
+use workflows::backup::{Snapshot, choice, passed_over, places};
 use workflows::volume::replicated;
 
 /// Restores all lost volumes for which there is a backup.
@@ -31,11 +31,20 @@ pub(super) async fn run(
         );
         return Ok(());
     }
-    let backups = snapshots(api_client, &Settings::of(api_client, place).await?)
-        .await?
-        .candidates();
+    let with_any = |listing: &Listing| {
+        let backups = listing.candidates();
+        let names = lost.iter().map(|volume| &volume.spec.name);
+        let found = names.map(|name| choice::last(&backups, name, None).map(drop));
+        found
+            .reduce(Result::or)
+            .unwrap_or(Ok(()))
+            .context("nothing was restored")?;
+        Ok(backups)
+    };
+    let at = Box::pin(places::search(api_client, place, with_any)).await?;
+    at.notices.iter().for_each(|notice| eprintln!("{notice}"));
+    let (backups, place) = (at.backup, at.settings.place);
     let found = last_backups(&lost, &backups);
-    ensure!(!found.is_empty(), "nothing was restored");
     let volumes: Vec<&ReplicatedVolume> = found.iter().map(|(volume, _)| *volume).collect();
     print!("{}", newer_files(&volumes, &nodes));
     if !is_confirmed {
@@ -49,6 +58,7 @@ pub(super) async fn run(
             lost: volume.id.clone(),
             snapshot: backup.id.clone(),
             place,
+            passed_over: Vec::from_iter(passed_over::newer_than(backup, &backups)),
             ..RestoreLost::default()
         };
         match carry_out(api_client, &OperationSpec::RestoreLost(spec)).await {
@@ -83,6 +93,9 @@ fn last_backups<'a>(
         match choice::last(backups, name, None) {
             Ok(backup) => {
                 println!("{}", announcement(name, backup));
+                if let Some(newer) = passed_over::newer_than(backup, backups) {
+                    println!("{}", passed_over::notice(&newer));
+                }
                 found.push((*volume, backup));
             }
             Err(error) => println!("{name} keeps waiting for its boards: {error:#}"),

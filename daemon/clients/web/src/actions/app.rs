@@ -2,10 +2,11 @@
 
 use super::{Context, operation, storage};
 use crate::form::{Fields, Reply};
-use crate::refusal::{Refusal, mistake};
+use crate::refusal::{Refusal, mistake, of_workflow};
 use management::{MoveApp, OperationSpec, ProtectApp, RecoverApp, api};
 use model::errdefs::Error;
 use model::{AccessRole, Service};
+use workflows::backup::passed_over;
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;
@@ -19,7 +20,13 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         }
         "check-updates" => return Ok(Box::pin(check_updates(context, name)).await?),
         _ => {
-            let started = operation::start(context, operation_of(form)?).await;
+            let mut spec = operation_of(form)?;
+            if let OperationSpec::RecoverApp(spec) = &mut spec {
+                context.require(AccessRole::Admin)?;
+                let newer = Box::pin(passed_over::by_recovery(&api, spec)).await;
+                spec.passed_over = newer.map_err(of_workflow)?;
+            }
+            let started = operation::start(context, spec).await;
             return started.map_err(|error| mistake(error, form.is_set("to").then_some("to")));
         }
     };
@@ -82,6 +89,7 @@ fn operation_of(form: &Fields) -> Result<OperationSpec, Refusal> {
                 .split_whitespace()
                 .map(str::to_owned)
                 .collect(),
+            passed_over: Vec::new(),
         }),
         _ => return Err(form.unknown().into()),
     })

@@ -13,7 +13,7 @@ use model::errdefs::Error;
 use serde_json::{Value, json};
 use workflows::backup::disaster_recovery::{self, Choice};
 use workflows::backup::restore::{self, Wanted};
-use workflows::backup::{Settings, key, repository, schedule, snapshots};
+use workflows::backup::{Settings, key, repository, restore_app, schedule, snapshots};
 
 /// The time of the nightly backup that a new repository gets.
 pub(crate) const USUAL_TIME: &str = "03:00";
@@ -24,6 +24,12 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     let spec = match form.act() {
         "set-up" | "introduce" | "share" => return Box::pin(set_up(client, form)).await,
         "restore-cluster" => return Box::pin(restore_cluster(client, form)).await,
+        "release" => {
+            let volume = form.required("volume")?;
+            let released = workflows::backup::held::release(client, |one| one.volume == volume).await;
+            released.map_err(of_workflow)?;
+            return Ok("Those backups now expire as all others do.".into());
+        }
         "end-second" => {
             let second = Settings::of(client, BackupPlace::Second)
                 .await
@@ -41,26 +47,25 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
             return Ok("Nightly backups are off.".into());
         }
         "download" => {
-            let (snapshot, path) = ((form.text("snapshot"), form.text("volume")), form.raw("path"));
-            let settings = Settings::read(client).await.map_err(of_workflow)?;
-            let request = snapshots::read_request(&settings, "file", snapshot, path);
+            let (place, id) = super::files::chosen_snapshot(form.text("snapshot"));
+            let (settings, path) = (
+                Settings::of(client, place).await.map_err(of_workflow)?,
+                form.raw("path"),
+            );
+            let request = snapshots::read_request(&settings, "file", (id, form.text("volume")), path);
             return Ok(context.download(path, api::backup_work(&request)));
         }
         "run" => return Box::pin(back_up(context, client, form)).await,
         "check" => OperationSpec::CheckBackups,
         "restore-app" => {
-            let planned = restore::plan_app(
-                client,
-                form.required("app")?,
-                Some(form.required("snapshot")?),
-                BackupPlace::First,
-            );
-            OperationSpec::RestoreApp(Box::pin(planned).await.map_err(of_workflow)?.0)
+            let (place, id) = super::files::chosen_snapshot(form.required("snapshot")?);
+            let planned = restore_app::plan(client, form.required("app")?, Some(id), place);
+            OperationSpec::RestoreApp(Box::pin(planned).await.map_err(of_workflow)?.spec)
         }
         "repeat-restore" => Box::pin(repeated_restore(client, form.required("app")?)).await?,
         "restore-lost" => {
             let planned = restore::plan_lost(client, form.required("volume")?, form.required("snapshot")?);
-            OperationSpec::RestoreLost(planned.await.map_err(of_workflow)?)
+            OperationSpec::RestoreLost(Box::pin(planned).await.map_err(of_workflow)?)
         }
         "restore" | "replace" => return Box::pin(restore(context, client, form)).await,
         _ => return Err(form.unknown().into()),
@@ -74,8 +79,8 @@ async fn repeated_restore(client: &ApiClient, app: &str) -> Result<OperationSpec
     if status.is_none_or(|status| status.app.unfinished_restore.is_none()) {
         return Err(Error::Conflict(format!("{app} has no unfinished restore.")).into());
     }
-    let planned = Box::pin(restore::plan_app(client, app, None, BackupPlace::First)).await;
-    Ok(OperationSpec::RestoreApp(planned.map_err(of_workflow)?.0))
+    let planned = Box::pin(restore_app::plan(client, app, None, BackupPlace::First)).await;
+    Ok(OperationSpec::RestoreApp(planned.map_err(of_workflow)?.spec))
 }
 
 /// Starts a backup for each place, and shows the first.
@@ -134,6 +139,8 @@ fn repository(form: &Fields) -> Result<(String, Value), Refusal> {
             with_login(&remote(), form.text("user"), form.raw("password")),
             Value::Null,
         ),
+        // The sheet names the board with the folder.
+        "folder" if !place.starts_with('/') && place.contains(":/") => (place.to_owned(), Value::Null),
         "folder" => (format!("{}:{place}", form.required("board")?), Value::Null),
         _ => (place.to_owned(), Value::Null),
     })
@@ -165,9 +172,7 @@ async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     }
     let zone = zone(form)?;
     let place = BackupPlace::of_secret(form.text("secret-name")).unwrap_or_default();
-    let repository = disaster_recovery::locate(client, &repository)
-        .await
-        .map_err(refusal)?;
+    let repository = located(client, form, &repository).await.map_err(refusal)?;
     let mut settings = repository::settings_for(client, place, repository)
         .await
         .map_err(refusal)?;
@@ -203,14 +208,24 @@ async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     Ok(Reply::Go(message.to_owned(), next))
 }
 
+/// An owner who enters a key means an existing repository, whose disk may be in another board now.
+async fn located(client: &ApiClient, form: &Fields, repository: &str) -> anyhow::Result<String> {
+    if form.optional("key").is_some()
+        && let Ok(found) = Box::pin(disaster_recovery::find(client, repository)).await
+    {
+        return Ok(found);
+    }
+    disaster_recovery::locate(client, repository).await
+}
+
 /// The form has the repository, unless that is the cluster's place already.
 async fn restore_cluster(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     let typed = form.optional("kind").map(|_| repository(form)).transpose()?;
-    let begun = async {
+    let planned = async {
         let settings = match typed {
             Some((location, access)) => {
                 let mut settings = Settings::new(
-                    disaster_recovery::locate(client, &location).await?,
+                    disaster_recovery::find(client, &location).await?,
                     key::typed(form.text("key")),
                 );
                 settings.access = access;
@@ -219,16 +234,35 @@ async fn restore_cluster(client: &ApiClient, form: &Fields) -> Result<Reply, Ref
             None => Settings::read(client).await?,
         };
         let listing = snapshots::list(client, &settings).await?;
-        let state = disaster_recovery::choose(&listing.snapshots, Some(form.text("state")))?;
+        let id = form
+            .optional("state")
+            .unwrap_or_else(|| form.text("confirmed").to_owned());
+        let state = disaster_recovery::choose(&listing.snapshots, Some(&id))?;
         let choice = Choice {
             state,
             is_default: false,
             without: &[],
+            start_over: false,
         };
-        disaster_recovery::begin(client, &settings, choice, listing.cluster.as_ref()).await
+        let request = disaster_recovery::request(client, &settings, choice, listing.cluster.as_ref()).await?;
+        anyhow::Ok((disaster_recovery::plan(client, &request).await?, request))
     };
-    let id = begun.await.map_err(of_workflow)?;
-    let message = "The cluster is coming back. This board restarts its service first, and you may have to sign in with the old cluster's password.";
+    let (plan, request) = Box::pin(planned).await.map_err(of_workflow)?;
+    if plan.needs_consent && !plan.notes.is_empty() && form.text("confirmed") != request.snapshot {
+        return Ok(Reply::Shown(html::repository::plan_of_restore(
+            &plan.notes,
+            &request,
+        )));
+    }
+    let id = disaster_recovery::begin(client, &request)
+        .await
+        .map_err(of_workflow)?;
+    let message = match plan.replaces_store {
+        true => {
+            "The cluster is coming back. This board restarts its service first, and you may have to sign in with the old cluster's password."
+        }
+        false => "This cluster is running already. Only what is missing comes back.",
+    };
     Ok(Reply::Go(
         message.to_owned(),
         link(&["activity", "operation", id.as_str()]),
@@ -236,7 +270,8 @@ async fn restore_cluster(client: &ApiClient, form: &Fields) -> Result<Reply, Ref
 }
 
 async fn restore(context: &Context, client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
-    let (snapshot, volume) = (form.required("snapshot")?, form.required("volume")?);
+    let (place, snapshot) = super::files::chosen_snapshot(form.required("snapshot")?);
+    let volume = form.required("volume")?;
     let replaces = form.act() == "replace";
     let name = if replaces { volume } else { form.required("name")? };
     model::check_volume_name(name)
@@ -249,6 +284,7 @@ async fn restore(context: &Context, client: &ApiClient, form: &Fields) -> Result
         new_name: Some(name),
         replace: replaces,
         board: board.as_deref(),
+        place,
         ..Wanted::default()
     };
     let spec = OperationSpec::Restore(restore::plan(client, &wanted).await.map_err(of_workflow)?);

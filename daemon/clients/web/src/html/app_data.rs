@@ -1,13 +1,15 @@
 //! An app's data: the files of its volumes, and the way back to a backup of all of them.
 
-use super::backups::{self, TO};
+use super::backups::TO;
 use super::forms::{Target, select};
 use super::parts::section;
+use super::put_back::VolumeBackups;
+use crate::actions::files::snapshot_field;
 use crate::app::App;
 use crate::place::{file_link, link};
 use crate::view::View;
 use maud::{Markup, html};
-use model::{Snapshot, SnapshotTag};
+use model::{BackupPlace, Snapshot, SnapshotTag, is_anonymous_name};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn tab(view: &View<'_>, app: &App<'_>) -> Markup {
@@ -24,39 +26,54 @@ pub(super) fn tab(view: &View<'_>, app: &App<'_>) -> Markup {
             }
         }
     };
-    let restoring = match backups::all_snapshots(view) {
-        Ok(all) => restoring(
-            view,
-            app.name,
-            all.iter()
-                .filter(|one| one.volume().is_some_and(|name| volumes.contains_key(name))),
-        ),
-        Err(note) => note,
-    };
-    html! { (section("volumes", "Files", list)) (section("restore", "Backups", restoring)) }
+    let saved = VolumeBackups::matching(view, |one| {
+        let is_of_app = one.values(SnapshotTag::App).any(|name| name == app.name);
+        !one.twin
+            && one
+                .volume()
+                .is_some_and(|name| volumes.contains_key(name) || is_of_app && is_anonymous_name(name))
+    });
+    html! { (section("volumes", "Files", list)) (section("restore", "Backups", restoring(view, app.name, &saved))) }
 }
 
-/// `saved`: the snapshots of the app's volumes, the newest first.
-fn restoring<'a>(view: &View<'_>, app: &str, saved: impl Iterator<Item = &'a Snapshot>) -> Markup {
+fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
     let mut moments = BTreeSet::new();
-    let moments: Vec<&Snapshot> = saved
-        .filter(|one| one.is_whole() && !one.twin && moments.insert(one.tag(SnapshotTag::Moment)))
-        .collect();
-    let times: Vec<String> = moments.iter().map(|one| view.time(one.timestamp())).collect();
-    let options: Vec<(&str, &str)> = moments
+    let complete = saved
+        .all
         .iter()
-        .zip(&times)
-        .map(|(one, time)| (one.id.as_str(), time.as_str()))
+        .filter(|(_, one)| one.is_whole() && moments.insert(one.tag(SnapshotTag::Moment)));
+    let option = |(place, one): &(BackupPlace, Snapshot)| {
+        (
+            snapshot_field(*place, &one.id),
+            format!("{}{}", view.time(one.timestamp()), place.suffix()),
+        )
+    };
+    let options: Vec<(String, String)> = complete.map(option).collect();
+    let options: Vec<(&str, &str)> = options
+        .iter()
+        .map(|(id, text)| (id.as_str(), text.as_str()))
         .collect();
+    let incomplete = saved
+        .all
+        .first()
+        .map(|(_, newest)| newest)
+        .filter(|newest| !newest.is_whole());
     let fields = html! {
         (select("Take the whole app back to", "snapshot", &options, ""))
-        p { "The app stops for the restore, and loses all changes since then. To get one file back, open it under Files." }
+        p { "The app loses all changes since then, and stops for a moment once the files are fetched. To get a file or folder back, open it under Files." }
         button.danger name="act" value="restore-app" { "Restore " (apps::ready::title(app)) }
     };
     html! {
+        @for note in &saved.notes { (note) }
         div.card {
-            @if moments.is_empty() { p { "The app has no backup yet. " a href=(link(&["backups"])) { "See the backups" } } }
-            @else { (Target(TO, &[("app", app)]).form("restore-app", "fields", fields)) }
+            @if let Some(newest) = incomplete {
+                p {
+                    "The newest backup, of " (view.time(newest.timestamp())) ", is incomplete, and can't restore the whole app. "
+                    a href=(link(&["backups", "volume", newest.subject(), &newest.id])) { "See its files" }
+                }
+            }
+            @if !options.is_empty() { (Target(TO, &[("app", app)]).form("restore-app", "fields", fields)) }
+            @else if saved.notes.is_empty() { p { "The app has no backup yet. " a href=(link(&["backups"])) { "See the backups" } } }
         }
     }
 }

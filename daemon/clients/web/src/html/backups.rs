@@ -1,9 +1,11 @@
-//! Backups: their state and schedule, each volume's snapshots, and the files in a snapshot.
+//! Backups: their state and schedule, and each volume's snapshots.
 
 use super::forms::{Target, input, select};
 use super::parts::{self, count, fact, fold, head, joined, section};
-use super::{activity, conditions, files, member, repository};
+use super::put_back::{self, VolumeBackups};
+use super::{activity, conditions, member, repository};
 use crate::actions::backups::USUAL_TIME;
+use crate::actions::files::snapshot_field;
 use crate::app::Object;
 use crate::boards::{Level, size};
 use crate::lookups::Query;
@@ -12,7 +14,6 @@ use crate::view::View;
 use maud::{Markup, html};
 use model::settings::backup::{FOREIGN, KEEP, REPOSITORY, SCHEDULE, daily};
 use model::{BackupPlace, ConditionKind, Labels, Secret, SubjectKind};
-use serde_json::Value;
 use std::collections::BTreeMap;
 use workflows::backup::{Snapshot, without_login};
 
@@ -107,8 +108,12 @@ fn overview(view: &View<'_>, labels: &Labels) -> Markup {
     }
 }
 
-/// All snapshots, the newest first.
 fn snapshots(view: &View<'_>) -> Result<Vec<Snapshot>, Markup> {
+    snapshots_at(view, BackupPlace::First)
+}
+
+/// All snapshots of a place, the newest first.
+pub(super) fn snapshots_at(view: &View<'_>, place: BackupPlace) -> Result<Vec<Snapshot>, Markup> {
     let ended = view
         .state
         .operations
@@ -117,7 +122,7 @@ fn snapshots(view: &View<'_>) -> Result<Vec<Snapshot>, Markup> {
     let last = ended
         .max_by_key(|one| one.meta.updated_at)
         .map(|one| one.id.to_string());
-    let mut all: Vec<Snapshot> = view.get(Query::Snapshots(last.unwrap_or_default()))?;
+    let mut all: Vec<Snapshot> = view.get(Query::Snapshots(place, last.unwrap_or_default()))?;
     all.reverse();
     Ok(all)
 }
@@ -146,7 +151,7 @@ pub(super) fn choice(view: &View<'_>, volume: &str) -> Option<Markup> {
     (!all.is_empty()).then(|| select("From the backup of", "snapshot", &options, ""))
 }
 
-fn time(view: &View<'_>, snapshot: &Snapshot) -> String {
+pub(super) fn time(view: &View<'_>, snapshot: &Snapshot) -> String {
     snapshot
         .time
         .parse()
@@ -186,21 +191,17 @@ fn saved(view: &View<'_>) -> Markup {
 
 /// `rest`: the ID of a snapshot, and the path of a folder in it. By default, the newest snapshot.
 fn volume(view: &View<'_>, name: &str, rest: &[&str]) -> Markup {
-    let mut all = match snapshots(view) {
-        Ok(all) => all,
-        Err(note) => return note,
-    };
-    all.retain(|one| one.path.strip_prefix("/volumes/") == Some(name));
+    let VolumeBackups { all, notes } = VolumeBackups::of(view, name);
     let chosen = all
         .iter()
-        .find(|one| rest.first().map_or(!one.twin, |id| one.id == *id));
+        .find(|(_, one)| rest.first().map_or(!one.twin, |id| one.id == *id));
     let list = html! {
         ul.rows {
-            @for one in &all {
+            @for (place, one) in &all {
                 li.row {
                     div {
                         a.name href=(link(&["backups", "volume", name, &one.id])) { (time(view, one)) }
-                        p.quiet { (joined(&[&one.host, if one.twin { "another board's copy" } else { "" }, one.defect().unwrap_or_default()])) }
+                        p.quiet { (joined(&[&one.host, place.suffix().trim(), if one.twin { "another board's copy" } else { "" }, one.defect().unwrap_or_default()])) }
                     }
                     p.end { (size(one.size)) }
                 }
@@ -208,20 +209,22 @@ fn volume(view: &View<'_>, name: &str, rest: &[&str]) -> Markup {
         }
     };
     html! {
-        @if let Some(chosen) = chosen {
+        @for note in &notes { (note) }
+        @if let Some(chosen @ (place, snapshot)) = chosen {
             section.card #snapshot {
-                h2 { (time(view, chosen)) }
+                h2 { (time(view, snapshot)) (place.suffix()) }
                 (restore(view, name, chosen))
-                (folder(view, name, chosen, rest.get(1..).unwrap_or_default()))
+                (put_back::folder(view, name, chosen, rest.get(1..).unwrap_or_default()))
             }
         }
-        @if all.is_empty() { p.none { "This volume has no backup." } } @else { (section("snapshots", "All backups", list)) }
+        @if !all.is_empty() { (section("snapshots", "All backups", list)) } @else if notes.is_empty() { p.none { "This volume has no backup." } }
         (Target(TO, &[("volume", name)]).buttons("run", &[("run", "Back up this volume now")]))
     }
 }
 
-fn restore(view: &View<'_>, name: &str, snapshot: &Snapshot) -> Markup {
-    let hidden = [("volume", name), ("snapshot", snapshot.id.as_str())];
+fn restore(view: &View<'_>, name: &str, (place, snapshot): &(BackupPlace, Snapshot)) -> Markup {
+    let chosen = snapshot_field(*place, &snapshot.id);
+    let hidden = [("volume", name), ("snapshot", chosen.as_str())];
     let target = Target(TO, &hidden);
     let names = view
         .state
@@ -249,48 +252,6 @@ fn restore(view: &View<'_>, name: &str, snapshot: &Snapshot) -> Markup {
     html! {
         (fold("replace", "Restore this backup …", replace))
         (fold("copy", "Restore it as a new volume …", target.fields("copy-form", copy, ("restore", "Restore"))))
-    }
-}
-
-fn folder(view: &View<'_>, name: &str, snapshot: &Snapshot, path: &[&str]) -> Markup {
-    let place = |path: &[&str]| link(&[&["backups", "volume", name, &snapshot.id], path].concat());
-    let listing = view.get::<Value>(Query::Folder(
-        snapshot.id.clone(),
-        name.to_owned(),
-        path.join("/"),
-    ));
-    let row = |at: usize, entry: &Value| {
-        let file = entry["Name"].as_str().unwrap_or_default();
-        let below = [path, &[file]].concat();
-        let button = |act: &str, label: &str| html! { button name="act" value=(act) aria-label={ (label) " " (file) } { (label) } };
-        let hidden = [
-            ("volume", name),
-            ("snapshot", &snapshot.id),
-            ("path", &below.join("/")),
-        ];
-        html! {
-            li {
-                @if entry["Kind"] == "folder" { a href=(place(&below)) { (file) "/" } } @else {
-                    div { (file) " " span.quiet { (size(entry["Size"].as_u64().unwrap_or_default())) } }
-                }
-                @if entry["Kind"] == "file" {
-                    div.buttons {
-                        (Target(TO, &hidden).form(&format!("file-{at}"), "buttons", button("download", "Download")))
-                        (Target(files::TO, &hidden).form(&format!("back-{at}"), "fields", html! { (button("put-back", "Put back")) div data-result data-own {} }))
-                    }
-                }
-            }
-        }
-    };
-    html! {
-        h3 { a href=(place(&[])) { (name) } @for (at, part) in path.iter().enumerate() { " / " a href=(place(&path[..=at])) { (part) } } }
-        @match listing {
-            Ok(listing) => {
-                ul.tasks #files { @for (at, entry) in listing["Entries"].as_array().into_iter().flatten().enumerate() { (row(at, entry)) } }
-                @if let Some(more @ 1..) = listing["More"].as_u64() { p.quiet { "And " (more) " more. Put any of them back by its name, in the volume's files." } }
-            }
-            Err(note) => (note),
-        }
     }
 }
 

@@ -55,7 +55,7 @@ fn answer(query: &Query) -> Option<Value> {
         Query::Versions(_) => json!([version(2, EVIL), version(1, "")]),
         Query::Removed => json!([EVIL]),
         Query::BackupSheet => json!(EVIL),
-        Query::Snapshots(_) => json!([{ "Id": "b1", "Path": format!("/volumes/{EVIL}"), "Host": EVIL }]),
+        Query::Snapshots(..) => json!([{ "Id": "b1", "Path": format!("/volumes/{EVIL}"), "Host": EVIL }]),
         Query::Folder(..) => {
             json!({ "Entries": [{ "Name": EVIL, "Kind": "file" }, { "Name": EVIL, "Kind": "folder" }] })
         }

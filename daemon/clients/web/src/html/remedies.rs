@@ -66,6 +66,9 @@ fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Reme
         Action::RollBack => Target(&to("services"), &[]).buttons(id, &[("rollback", "Undo the last change")]),
         Action::InstallImage | Action::SettleUpdate => member::update(view, service(view, condition)?),
         Action::RepeatRestore => whole_app::repeat_restore(target, id),
+        Action::ReleaseBackups => {
+            Target(backups::TO, &[("volume", target)]).buttons(id, &[("release", "I don't need them")])
+        }
         Action::BackUp => Target(backups::TO, &[("volume", target)]).buttons(id, &[("run", "Back up now")]),
         _ => return None,
     })

@@ -129,6 +129,20 @@ pub(super) fn offer(all: &[Snapshot], time: &dyn Fn(Timestamp) -> String) -> Mar
     }
 }
 
+/// The last step of a cluster's restore, if the owner has to know something first.
+pub(crate) fn plan_of_restore(notes: &[String], request: &management::RestoreClusterRequest) -> Markup {
+    html! {
+        div.fields data-plan {
+            @for note in notes { p { (note) } }
+            input type="hidden" name="confirmed" value=(request.snapshot);
+            @if request.repository.starts_with("sftp:") {
+                input type="hidden" name="access" value=(request.access.reveal().to_string());
+            }
+            button.first name="act" value="restore-cluster" { "Restore it all the same" }
+        }
+    }
+}
+
 /// The second step for a place that has another cluster's backups.
 pub(crate) fn choice_of_cluster(all: &[Snapshot], access: &Value, zone: &str) -> Markup {
     let time = |time: Timestamp| {

@@ -7,7 +7,7 @@ use crate::app::App;
 use crate::order;
 use crate::view::View;
 use management::api;
-use management::{AppStatus, AppVolume};
+use management::{AppStatus, AppVolume, RecoveryOffer};
 use maud::{Markup, html};
 use model::{CARD, DiskState, Node, NodeState};
 
@@ -26,8 +26,9 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
     html! {
         section.card #whole-app {
             @if is_whole { p { (status.survival()) } }
-            @if !status.volumes.is_empty() { dl.facts { @for volume in &status.volumes { (fact(&volume.name, &place(view, volume))) } } }
-            @if status.volumes.iter().any(|volume| volume.last_backup.is_some()) { (proof(view, &status)) }
+            @if status.titled_volumes().next().is_some() { dl.facts { @for (title, volume) in status.titled_volumes() { (fact(&title, &place(view, volume))) } } }
+            @for gap in status.backup_gaps(&|time| format!("on {}", view.time(time))) { p { (gap) } }
+            @if status.titled_volumes().any(|(_, volume)| volume.last_backup.is_some()) { (proof(view, &status)) }
             @if view.is_admin() && !is_whole { (recovery(view, &status, "continue-app")) }
             @if status.app.unfinished_restore.is_none() {
                 @if view.may_deploy() { (run_buttons(target, &status)) }
@@ -148,23 +149,26 @@ fn protection(target: Target<'_>, status: &AppStatus) -> Markup {
 }
 
 pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup {
-    let (lost, loss) = (
-        status.lost_boards.join(" and "),
-        status.recovery_loss(&|time| view.time(time)),
-    );
+    let (lost, offers) = (status.lost_boards.join(" and "), status.recovery_offers());
+    let lacks_backup = |volume: &AppVolume| volume.last_backup.is_none() && volume.second_backup.is_none();
     let unsaved = status
         .volumes
         .iter()
-        .find(|volume| volume.is_lost && (volume.is_replicated || volume.last_backup.is_none()));
-    if let Some(volume) = unsaved {
-        return html! { p { "The app needs " (lost) ", as no backup can stand in for " (volume.name) ". " a href="#/storage" { "See the volumes" } } };
-    }
+        .find(|volume| volume.is_lost && (volume.is_replicated || lacks_backup(volume)));
+    let Some(offer) = offers.first().filter(|_| unsaved.is_none()) else {
+        let reason = match unsaved {
+            Some(volume) => format!("no backup can stand in for {}", volume.name),
+            None => status
+                .absent_backups()
+                .unwrap_or_else(|| "no place has all of its backups".to_owned()),
+        };
+        return html! { p { "The app needs " (lost) ", as " (reason) ". " a href="#/storage" { "See the volumes" } } };
+    };
+    let loss = status.recovery_loss(offer, &|time| view.time(time));
     let places: Vec<_> = boards(view)
         .filter(|node| node.spec.availability == model::Availability::Active)
         .map(|node| (node.id.to_string(), node.description.hostname.clone()))
         .collect();
-    let snapshots = status.recovery_snapshots().join(" ");
-    let hidden = [("name", status.app.name.as_str()), ("snapshots", &snapshots)];
     let label = if loss.is_empty() {
         "Continue there"
     } else {
@@ -172,7 +176,30 @@ pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup 
     };
     let fields = html! {
         p { "The app needs its place on " (lost) ". If you can bring that back, wait for it. " (loss.join(" ")) }
+        (backup_choice(view, &offers))
         (choice("Board", &places))
     };
-    Target(TO, &hidden).fields(id, fields, ("continue", label))
+    Target(TO, &[("name", &status.app.name)]).fields(id, fields, ("continue", label))
+}
+
+/// The first place's backups need no mention if they are the only ones.
+fn backup_choice(view: &View<'_>, offers: &[RecoveryOffer]) -> Markup {
+    let option = |offer: &RecoveryOffer| {
+        let time = offer.time().map(|time| view.time(time)).unwrap_or_default();
+        (
+            offer.snapshots().join(" "),
+            format!("{time}, at the {}", offer.place.title()),
+        )
+    };
+    let options: Vec<(String, String)> = offers.iter().map(option).collect();
+    let options: Vec<(&str, &str)> = options
+        .iter()
+        .map(|(ids, text)| (ids.as_str(), text.as_str()))
+        .collect();
+    match (offers, options.as_slice()) {
+        ([only], [(ids, _)]) if only.place.is_first() => {
+            html! { input type="hidden" name="snapshots" value=(ids); }
+        }
+        _ => select("Backup", "snapshots", &options, ""),
+    }
 }

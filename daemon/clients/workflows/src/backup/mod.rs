@@ -2,9 +2,14 @@
 
 pub mod choice;
 pub mod disaster_recovery;
+pub mod held;
 pub mod key;
+mod moment;
+pub mod passed_over;
+pub mod places;
 pub mod repository;
 pub mod restore;
+pub mod restore_app;
 pub mod schedule;
 mod settings;
 pub mod sheet;

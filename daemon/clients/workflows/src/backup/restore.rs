@@ -1,14 +1,14 @@
 //! Plans the restore of a volume: which backup, on which board, and in place of which copy.
 
-use super::{Settings, Snapshot, choice, snapshots};
+use super::places::{self, Found};
+use super::snapshots::Listing;
+use super::{Snapshot, choice, passed_over};
 use crate::volume;
 use anyhow::{Context as _, bail, ensure};
 use client::ApiClient;
+use management::Restore;
 use management::api;
-use management::{AppStatus, Restore, RestoreApp};
-use model::{
-    AppSnapshot, BackupPlace, LocalCopy, LocalVolume, Node, NodeState, REPLICATED, SnapshotTag, Volume,
-};
+use model::{AppSnapshot, BackupPlace, LocalCopy, LocalVolume, Node, NodeState, REPLICATED, Volume};
 use serde_json::Value;
 
 /// A restore as the user asks for it.
@@ -28,7 +28,7 @@ pub struct Wanted<'a> {
     pub board: Option<&'a str>,
     /// True if only a file is read from the backup.
     pub is_for_file: bool,
-    /// The place that has the backup.
+    /// The place that is asked first.
     pub place: BackupPlace,
 }
 
@@ -39,24 +39,75 @@ impl Wanted<'_> {
     }
 }
 
-/// The operation that performs a restore: [`choose`] and [`locate`] with the cluster's current state.
+/// A volume's backup.
+pub struct Chosen {
+    /// The snapshot.
+    pub snapshot: Snapshot,
+    /// The copy of the local volume that it was made from.
+    copy: Option<LocalCopy>,
+    /// A newer backup that is incomplete, unless the user has chosen the snapshot.
+    passed_over: Option<AppSnapshot>,
+}
+
+/// The operation that performs a restore: [`find`] and [`locate`].
 ///
 /// # Errors
 /// If there is no such snapshot, or no board to restore it on.
 pub async fn plan(api_client: &ApiClient, wanted: &Wanted<'_>) -> anyhow::Result<Restore> {
-    let listing = snapshots::list(api_client, &Settings::of(api_client, wanted.place).await?).await?;
-    let nodes: Vec<Node> = api_client.get("/nodes").await?;
-    let volumes: Vec<LocalVolume> = api_client.call(api::local_volumes()).await?;
-    let local = volumes.iter().find(|local| local.name == wanted.volume);
-    let chosen = choose(wanted, &listing.snapshots, local, &nodes)?;
-    Ok(locate(api_client, wanted, chosen, &volumes, &nodes).await?.0)
+    let found = Box::pin(find(api_client, wanted)).await?;
+    Ok(Box::pin(locate(api_client, wanted, &found)).await?.0)
 }
 
-/// The backup to restore, and the copy of the local volume that it was made from.
+/// The backup to restore. Its notices name its defects, and later backups that are passed over.
 ///
 /// # Errors
 /// If the volume has no such backup, or its last backup may be a twin's.
-pub fn choose<'a>(
+pub async fn find(api_client: &ApiClient, wanted: &Wanted<'_>) -> anyhow::Result<Found<Chosen>> {
+    let nodes: Vec<Node> = api_client.get("/nodes").await?;
+    let volumes: Vec<LocalVolume> = api_client.call(api::local_volumes()).await?;
+    let local = volumes.iter().find(|local| local.name == wanted.volume);
+    let pick = |listing: &Listing| {
+        let all = wanted
+            .snapshot
+            .map_or_else(|| listing.candidates(), |_| listing.snapshots.clone());
+        let (snapshot, copy) = choose(wanted, &all, local, &nodes)?;
+        let chosen = Chosen {
+            snapshot: snapshot.clone(),
+            copy: copy.cloned(),
+            passed_over: passed_over::newer_than(snapshot, &all).filter(|_| wanted.snapshot.is_none()),
+        };
+        Ok((chosen, defects(snapshot, &all)))
+    };
+    let found = Box::pin(places::search(api_client, wanted.place, pick)).await?;
+    let (backup, defects) = found.backup;
+    Ok(Found {
+        settings: found.settings,
+        backup,
+        notices: [found.notices, defects].concat(),
+    })
+}
+
+/// The defects of the chosen backup, and of later backups.
+fn defects(snapshot: &Snapshot, all: &[Snapshot]) -> Vec<String> {
+    let of_volume = all
+        .iter()
+        .filter(|one| one.path == snapshot.path && one.host == snapshot.host);
+    let warning = |one: &Snapshot| {
+        let (defect, id, time) = (one.defect()?, one.short_id(), &one.time);
+        Some(match one.id == snapshot.id {
+            true => format!("The backup from {time} is {defect}. See bramble backup ls for other backups"),
+            false => {
+                format!("A later backup, from {time}, is {defect}. To use it anyway, pass --snapshot {id}")
+            }
+        })
+    };
+    of_volume
+        .skip_while(|one| one.id != snapshot.id)
+        .filter_map(warning)
+        .collect()
+}
+
+fn choose<'a>(
     wanted: &Wanted<'_>,
     all: &'a [Snapshot],
     volume: Option<&'a LocalVolume>,
@@ -91,13 +142,14 @@ pub fn choose<'a>(
 ///
 /// # Errors
 /// If no board can take the volume, or the volume exists and `replace` is not set.
-pub async fn locate<'a>(
+pub async fn locate(
     api_client: &ApiClient,
     wanted: &Wanted<'_>,
-    (snapshot, copy): (&Snapshot, Option<&LocalCopy>),
-    volumes: &[LocalVolume],
-    nodes: &'a [Node],
-) -> anyhow::Result<(Restore, &'a Node)> {
+    found: &Found<Chosen>,
+) -> anyhow::Result<(Restore, Node)> {
+    let nodes: &[Node] = &api_client.get::<Vec<Node>>("/nodes").await?;
+    let volumes: Vec<LocalVolume> = api_client.call(api::local_volumes()).await?;
+    let (snapshot, copy) = (&found.backup.snapshot, found.backup.copy.as_ref());
     let source = wanted.volume;
     let name = wanted.name();
     let local = |name: &str| volumes.iter().find(|volume| volume.name == name);
@@ -126,102 +178,11 @@ pub async fn locate<'a>(
         instead_of: replaced.map(|copy| copy.node.clone()),
         replace: wanted.replace,
         partial: wanted.partial,
-        place: wanted.place,
+        place: found.settings.place,
+        mounted: None,
+        passed_over: Vec::from_iter(found.backup.passed_over.clone().filter(|_| name == source)),
     };
-    Ok((spec, node))
-}
-
-/// The restore of all volumes of an app to one moment: that of the snapshot with this ID, or else that of its unfinished
-/// restore, or else the last complete one. Returns one of the snapshots too.
-///
-/// # Errors
-/// If the app has no such backup, or has lost a board.
-pub async fn plan_app(
-    api_client: &ApiClient,
-    name: &str,
-    snapshot: Option<&str>,
-    place: BackupPlace,
-) -> anyhow::Result<(RestoreApp, Snapshot)> {
-    let apps: Vec<AppStatus> = api_client.call(api::apps(None)).await?;
-    let app = apps
-        .iter()
-        .find(|status| status.app.name == name)
-        .with_context(|| format!("app {name} not found: see bramble app ls"))?;
-    ensure!(
-        app.lost_boards.is_empty(),
-        "{name} has lost a board: bramble app continue {name} BOARD restores it on another"
-    );
-    let members = [app.services.as_slice(), app.container_services.as_slice()].concat();
-    let service = members
-        .first()
-        .cloned()
-        .with_context(|| format!("{name} was removed: deploy it first"))?;
-    // Asking for the second place is a choice of another backup, unless the restore was from there.
-    if let Some(unfinished) = &app.app.unfinished_restore
-        && snapshot.is_none()
-        && (place.is_first() || place == unfinished.place)
-    {
-        let mut spec = unfinished.clone();
-        // The app may have been deployed anew.
-        if !members.contains(&spec.service) {
-            spec.service = service;
-        }
-        let saved = Box::pin(first_snapshot(api_client, &spec)).await?;
-        return Ok((spec, saved));
-    }
-    let listing = snapshots::list(api_client, &Settings::of(api_client, place).await?).await?;
-    let all = snapshot.map_or_else(|| listing.candidates(), |_| listing.snapshots.clone());
-    let mut usable: Vec<&Snapshot> = all.iter().collect();
-    if let Some(id) = snapshot {
-        let chosen = all
-            .iter()
-            .find(|one| one.id.starts_with(id))
-            .with_context(|| format!("no backup has the id {id}: see bramble backup ls"))?;
-        usable.retain(|one| one.tag(SnapshotTag::Moment) == chosen.tag(SnapshotTag::Moment));
-    }
-    // A volume that was added after the backup stays as it is.
-    let saved = app
-        .volumes
-        .iter()
-        .filter(|volume| usable.iter().any(|one| one.volume() == Some(&volume.name)));
-    let volumes: Vec<String> = saved.clone().map(|volume| volume.name.clone()).collect();
-    let found = model::last_moment(&usable, &volumes).with_context(|| {
-        format!("{name} has no such complete backup of one moment: see bramble backup ls, and restore single volumes with --volume")
-    })?;
-    let nodes: Vec<Node> = api_client.get("/nodes").await?;
-    let on_board = |(volume, snapshot): (&management::AppVolume, &&Snapshot)| AppSnapshot {
-        volume: volume.name.clone(),
-        node: volume
-            .boards
-            .first()
-            .and_then(|board| Node::named(&nodes, board))
-            .map(|node| node.id.clone())
-            .unwrap_or_default(),
-        snapshot: snapshot.id.clone(),
-        time: snapshot.timestamp(),
-    };
-    let spec = RestoreApp {
-        service,
-        digest: String::new(),
-        snapshots: saved.zip(&found).map(on_board).collect(),
-        volumes,
-        place,
-    };
-    Ok((spec, found.first().map(|one| (*one).clone()).unwrap_or_default()))
-}
-
-async fn first_snapshot(api_client: &ApiClient, spec: &RestoreApp) -> anyhow::Result<Snapshot> {
-    let listing = snapshots::list(api_client, &Settings::of(api_client, spec.place).await?).await?;
-    let find = |wanted: &AppSnapshot| {
-        listing
-            .snapshots
-            .iter()
-            .find(|one| one.id.starts_with(&wanted.snapshot))
-            .cloned()
-    };
-    spec.snapshots.first().and_then(find).context(
-        "the backup of the unfinished restore is gone: see bramble backup ls, and choose another with --snapshot ID",
-    )
+    Ok((spec, node.clone()))
 }
 
 /// The restore of a replicated volume whose copies are all lost.
@@ -237,7 +198,10 @@ pub async fn plan_lost(
         .await?
         .into_iter()
         .find(|known| known.volume.spec.name == name);
+    let has_snapshot = |listing: &Listing| choice::by_id(&listing.snapshots, name, snapshot).map(drop);
+    let found = Box::pin(places::search(api_client, BackupPlace::First, has_snapshot)).await?;
     Ok(management::RestoreLost {
+        place: found.settings.place,
         volume: name.to_owned(),
         lost: known
             .with_context(|| format!("{name} is no replicated volume"))?

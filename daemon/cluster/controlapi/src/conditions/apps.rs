@@ -45,7 +45,11 @@ fn unfinished_restore(cluster: &ClusterView, app: &App) -> Option<Condition> {
 fn failed_rehearsal(app: &App) -> Option<Condition> {
     let (name, rehearsals) = (&app.name, app.rehearsals.as_ref()?);
     let message = format!("its backup failed a rehearsal: {}", rehearsals.failure.as_ref()?);
-    let advice = format!("run bramble backup {name}, then bramble backup rehearse {name}");
+    let advice = format!(
+        "run bramble backup {name}, then bramble backup rehearse {name}, which shows the copy's last log lines. If the app can't run without \
+         other networks, set the container label {}=false",
+        management::REHEARSE_LABEL
+    );
     Some(
         Condition::new(ConditionKind::RehearsalFailed, message)
             .about(Subject::new(SubjectKind::App, name, ""))

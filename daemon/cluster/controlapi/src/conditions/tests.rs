@@ -431,6 +431,32 @@ fn twins_are_named_unless_each_board_is_meant_to_have_its_own_volume() {
 }
 
 #[test]
+fn the_only_files_that_can_be_reached_are_not_offered_for_removal() {
+    let namesake = json!({ "Node": "n2", "Board": "board-1" });
+    let mut cluster = Cluster::new();
+    cluster.local_volume("n1", json!([copy_on(1), namesake]));
+    assert!(
+        cluster
+            .one(VolumeTwins, 0)
+            .advice
+            .contains("docker volume rm n2/rows")
+    );
+    cluster.goes_down("n1", 0);
+    let found = cluster.one(VolumeTwins, 0);
+    assert!(
+        found
+            .message
+            .contains("board-1 (node n1) can't be reached, but board-1 (node n2)")
+    );
+    assert!(!found.advice.contains("volume rm"), "{}", found.advice);
+
+    let mut cluster = Cluster::new();
+    cluster.local_volume("n2", json!([copy_on(1), namesake]));
+    cluster.goes_down("n1", 0);
+    assert!(!cluster.kinds(0).contains(&VolumeTwins));
+}
+
+#[test]
 fn superseded_files_are_shown_while_their_board_is_up() {
     let mut cluster = Cluster::new();
     let old = json!({ "Node": "n1", "Board": "board-1", "IsSuperseded": true });

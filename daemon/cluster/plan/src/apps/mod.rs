@@ -1,6 +1,9 @@
 //! The objects of apps. They follow from the configs of versions, so the apps of earlier releases get theirs without a restart.
 
+pub(crate) mod anonymous;
 pub(crate) mod data;
+pub(crate) mod left_out;
+pub(crate) mod moment;
 mod status;
 
 pub use status::app_statuses;

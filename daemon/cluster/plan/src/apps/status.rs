@@ -73,6 +73,8 @@ pub(crate) fn status(
     app.unfinished_restore
         .take_if(|restore| draft.operations().any(|one| one.completes(restore)));
     AppStatus {
+        anonymous_volumes: super::anonymous::statuses(draft, &app, members),
+        left_out: super::left_out::phrases(draft, &app, members, &data),
         app,
         services: services.iter().map(|service| service.id.clone()).collect(),
         running_tasks: tasks
@@ -84,6 +86,10 @@ pub(crate) fn status(
         risks,
         lacks_managers: managers.filter(|node| !is_gone(draft, &node.id)).count() < SAFE_MANAGERS,
         lost_boards: lost_boards(draft, members, &data),
+        absent_places: model::BackupPlace::ALL
+            .into_iter()
+            .filter_map(|place| Some((place, crate::operations::absent_board(draft, place)?)))
+            .collect(),
     }
 }
 

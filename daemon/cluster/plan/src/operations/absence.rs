@@ -1,6 +1,6 @@
 //! The wait for a board that is away: it may be restarting. The operation keeps its step and its claims meanwhile.
 
-use super::{Failure, apps, backups, present, restores, updates};
+use super::{Failure, apps, backups, present, restores};
 use crate::draft::Draft;
 use jiff::SignedDuration;
 use management::{Action, BackupStep, FailureKind, Operation, OperationSpec, Phase, Waiting};
@@ -57,7 +57,7 @@ fn boards_of_rule(draft: &Draft<'_>, operation: &Operation) -> Vec<NodeId> {
             boards.extend(backups::steps::needed_boards(draft, spec))
         }
         (OperationSpec::RestoreApp(spec), _, None) => {
-            boards.extend(updates::restore::homes(draft, operation, spec))
+            boards.extend(restores::snapshots::homes(draft, operation, spec))
         }
         (spec @ (OperationSpec::MoveApp(_) | OperationSpec::ProtectApp(_)), ..) if status.parts.is_none() => {
             let data = crate::apps::data::of(draft, &draft.members_of(spec.app().unwrap_or_default()));
@@ -95,6 +95,15 @@ pub(super) fn repository_board(draft: &Draft<'_>, place: BackupPlace) -> Option<
         .map(|node| node.id.clone())
 }
 
+/// The name of the board that has a place's repository, if that board is down or was removed.
+pub(crate) fn absent_board(draft: &Draft<'_>, place: BackupPlace) -> Option<String> {
+    let repository = draft.backup_setting(place, REPOSITORY)?;
+    let (board, folder) = repository.split_once(":/")?;
+    let is_server = board.contains(':') || folder.starts_with('/');
+    let is_gone = repository_board(draft, place).is_none_or(|node| crate::apps::data::is_gone(draft, &node));
+    (is_gone && !is_server).then(|| board.to_owned())
+}
+
 /// The boards without which the current step can't succeed.
 fn boards_of_step(draft: &Draft<'_>, operation: &Operation) -> Vec<NodeId> {
     let Some(step) = &operation.status.step else {
@@ -118,7 +127,9 @@ pub(super) fn wait(
     operation: &Operation,
     has_succeeded: Option<bool>,
 ) -> Option<Waiting> {
-    if restores::has_failed_over(draft, operation) {
+    if restores::has_failed_over(draft, operation)
+        || matches!(&operation.spec, OperationSpec::PutBack(spec) if super::put_back::has_failed_over(draft, spec))
+    {
         return None;
     }
     let mut boards = boards_of_rule(draft, operation);
@@ -139,10 +150,14 @@ pub(super) fn wait(
     };
     let silent = boards.iter().find(is_silent).filter(|_| is_wary);
     let away = awaited(draft, operation, &boards).or(silent)?;
-    Some(Waiting {
+    Some(waiting_for(draft, away))
+}
+
+pub(super) fn waiting_for(draft: &Draft<'_>, board: &NodeId) -> Waiting {
+    Waiting {
         operation: None,
-        message: format!("waiting for {}, which does not answer", draft.node_name(away)),
-    })
+        message: format!("waiting for {}, which does not answer", draft.node_name(board)),
+    }
 }
 
 /// The first of these boards that is down, and that the operation still waits for.

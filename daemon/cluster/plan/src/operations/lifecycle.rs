@@ -6,6 +6,7 @@
 //!    undo        queued         waiting        commit, or undo                  queued
 //! ```
 
+use super::restores::swap;
 use super::{
     Failure, Next, Outcome, absence, add_note, apps, automatic, backups, check_release, claims, followers,
     moves, present, replicated_moves,
@@ -156,20 +157,13 @@ fn begin(draft: &Draft<'_>, status: &mut OperationStatus, step: Option<Step>) {
 /// Runs the remaining steps on the reachable boards, and ends the operation without waiting for the others.
 fn clean_up(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcome>) {
     let patience = draft.deadline(operation.phase_start(), START_TIMEOUT);
-    let status = &mut operation.status;
-    if let (Some(outcome), Some(step)) = (outcome, status.step.clone()) {
-        status.remaining.retain(|other| *other != step);
-        match outcome {
-            Ok(output) => output.notes.into_iter().for_each(|note| add_note(status, note)),
-            // The restored files have not taken the volume's place.
-            Err(failure)
-                if status.state.is_committed() && matches!(operation.spec, OperationSpec::Restore(_)) =>
-            {
-                failure.record(status);
-            }
-            Err(failure) => add_note(status, failure.message),
-        }
+    if let (Some(outcome), Some(step)) = (outcome, operation.status.step.clone()) {
+        note_clean_up(draft, operation, &step, outcome);
     }
+    if swap::awaits_retry(draft, operation) {
+        return;
+    }
+    let status = &mut operation.status;
     status
         .remaining
         .retain(|step| step.node.as_ref().is_none_or(|node| draft.node(node).is_some()));
@@ -182,6 +176,7 @@ fn clean_up(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Ou
     };
     let step = possible.into_iter().find(is_due).cloned();
     if step != status.step {
+        status.waiting = None;
         return begin(draft, status, step);
     }
     match status.state {
@@ -193,8 +188,30 @@ fn clean_up(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Ou
     }
 }
 
+fn note_clean_up(draft: &mut Draft<'_>, operation: &mut Operation, step: &Step, outcome: Outcome) {
+    operation.status.remaining.retain(|other| other != step);
+    match outcome {
+        Ok(output) => {
+            for note in output.notes {
+                add_note(&mut operation.status, note);
+            }
+            swap::note_clean_up(draft, operation, step);
+        }
+        // The restored files have not taken the volume's place.
+        Err(failure) if swap::is_swap(operation, step) => {
+            failure.record(&mut operation.status);
+            swap::retry(operation, step);
+            begin(draft, &mut operation.status, None);
+        }
+        Err(failure) => add_note(&mut operation.status, failure.message),
+    }
+}
+
 /// Ends a committed operation once the services run that use its volumes.
 fn finish(draft: &mut Draft<'_>, operation: &mut Operation) {
+    if swap::awaits_board(draft, operation) {
+        return;
+    }
     let is_starting = |task: &&Arc<Task>| {
         task.is_wanted()
             && task.status.state < TaskState::Running
@@ -210,7 +227,7 @@ fn finish(draft: &mut Draft<'_>, operation: &mut Operation) {
     let starting = draft
         .mounting_tasks()
         .find(is_starting)
-        .filter(|_| !is_of_recovery)
+        .filter(|_| !is_of_recovery && !swap::is_unfinished(operation))
         .cloned();
     if let Some(task) = starting {
         if let Some(deadline) = draft.deadline(operation.phase_start(), START_TIMEOUT) {

@@ -6,7 +6,7 @@
 //! The lost volume stays until the commit, so its users wait, and a board that returns in time cancels the restore.
 
 use super::replicate::{self, new_volume, volume_id};
-use super::{Failure, Next, Outcome, absence, backups, check_managers, present, restores};
+use super::{Failure, Next, Outcome, absence, backups, check_managers, passed_over, present, restores};
 use crate::apps::data::is_gone;
 use crate::constraint_enforcer::can_hold;
 use crate::draft::{Draft, takes_tasks};
@@ -106,10 +106,10 @@ pub(super) fn next(
                 source: spec.volume.clone(),
                 volume: name,
                 node: spec.node.clone(),
-                instead_of: None,
                 replace: true,
                 partial: true,
                 place: spec.place,
+                ..Restore::default()
             };
             let step = Action::Backup(BackupStep::Restore {
                 restore,
@@ -146,6 +146,11 @@ fn commit(
     };
     draft.forget_volume(&lost.id);
     volumes::put(draft, &filled, renamed);
+    passed_over::release(draft, &spec.snapshot);
+    passed_over::hold(draft, &spec.passed_over, spec.place);
+    if operation.parent.is_none() {
+        restores::aftermath::restart_users(draft, &spec.volume);
+    }
     Ok(Next::Finish(Vec::new()))
 }
 

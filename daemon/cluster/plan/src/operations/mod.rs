@@ -28,8 +28,11 @@ mod system;
 mod unfinished_restores;
 mod updates;
 
+pub(crate) use absence::absent_board;
 pub use backups::volumes_saved_by;
-pub use disaster_recovery::{RecoveryInput, place_volumes, prepare_recovery};
+pub use disaster_recovery::{
+    RecoveryInput, RecoveryWay, RestoringBoard, complete_recovery, place_volumes, prepare_recovery,
+};
 pub(crate) use opening::opens;
 pub use rehearsals::{RehearsalCopy, rehearsal_copy};
 pub use updates::image_updates;
@@ -53,6 +56,7 @@ const MAX_NOTES: usize = 200;
 type Outcome = Result<StepOutput, Failure>;
 
 /// A rule's decision about a running operation. An error fails the operation.
+#[expect(clippy::large_enum_variant, reason = "a decision is returned, never stored")]
 enum Next {
     Wait,
     /// Another phase, with the step to perform in it.
@@ -77,9 +81,9 @@ fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcom
         OperationSpec::RestoreLost(spec) => lost_volumes::next(draft, operation, &spec, outcome),
         OperationSpec::RestoreCluster(spec) => Ok(disaster_recovery::next(draft, operation, &spec, outcome)),
         OperationSpec::UpdateSystem(spec) => system::next(draft, operation, &spec, outcome),
-        OperationSpec::Restore(spec) => restores::next(draft, operation, &spec, outcome),
+        OperationSpec::Restore(spec) => restores::volume::next(draft, operation, &spec, outcome),
         OperationSpec::UpdateApp(spec) => updates::update::next(draft, operation, &spec, outcome),
-        OperationSpec::RestoreApp(spec) => updates::restore::next(draft, operation, &spec, outcome),
+        OperationSpec::RestoreApp(spec) => restores::app::next(draft, operation, &spec, outcome),
         OperationSpec::RemoveApp(spec) => apps::remove::next(draft, operation, spec, outcome),
         OperationSpec::MoveApp(_) | OperationSpec::ProtectApp(_) | OperationSpec::RecoverApp(_) => {
             apps::next(draft, operation)
@@ -108,10 +112,7 @@ fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
             updates::update::undo(draft, operation, spec);
             Vec::new()
         }
-        OperationSpec::RestoreApp(spec) => {
-            updates::restore::undo(draft, operation, spec);
-            Vec::new()
-        }
+        OperationSpec::RestoreApp(spec) => restores::app::undo(draft, operation, spec),
         OperationSpec::ProtectApp(_) => {
             apps::protect::undo(draft, operation);
             Vec::new()
@@ -170,13 +171,11 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String>
         }
         OperationSpec::Rehearse(spec) => rehearsals::check(draft, spec),
         OperationSpec::RestoreLost(spec) => lost_volumes::check(draft, spec),
-        OperationSpec::RestoreCluster(_) => {
-            Err("a cluster is restored by bramble restore --cluster".to_owned())
-        }
+        OperationSpec::RestoreCluster(spec) => disaster_recovery::repetition::check(draft, spec),
         OperationSpec::UpdateSystem(spec) => system::check(draft, spec),
-        OperationSpec::Restore(spec) => restores::check(draft, spec),
+        OperationSpec::Restore(spec) => restores::volume::check(draft, spec),
         OperationSpec::UpdateApp(spec) => updates::update::check(draft, spec),
-        OperationSpec::RestoreApp(spec) => updates::restore::check(draft, spec),
+        OperationSpec::RestoreApp(spec) => restores::app::check(draft, spec),
         OperationSpec::RemoveApp(spec) => apps::remove::check(draft, spec),
         OperationSpec::MoveApp(_) | OperationSpec::ProtectApp(_) | OperationSpec::RecoverApp(_) => {
             apps::check(draft, spec)
@@ -190,6 +189,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     if check_managers(draft, Format::Operations).is_err() {
         return;
     }
+    backups::data_disk::follow(draft);
     let is_open = |operation: &&Arc<Operation>| !is_history(operation);
     for old in draft.operations().filter(is_open).cloned().collect::<Vec<_>>() {
         // Steps wait for all kinds of things.

@@ -3,7 +3,7 @@
 //! | reason | tasks | successors |
 //! |---|---|---|
 //! | the app is stopped, or being removed | all | none |
-//! | a restore, also an unfinished one | those that mount its volumes | held |
+//! | the swap of a restore, also of an unfinished one | those that mount its volumes, or will | held |
 //! | the last pass of an update's backup | those that write its volumes, and the updated ones | held |
 //! | the last copy of a protection | all but jobs | held |
 //! | the last copy of a move | dependants among the volumes' users; the board stops the others | held |
@@ -17,7 +17,7 @@ use crate::dependencies;
 use crate::draft::{Draft, Subject};
 use crate::orchestrator::restart::start::stop_timeout;
 use jiff::SignedDuration;
-use management::{AppStop, Move, Operation, OperationSpec, OperationState, Phase};
+use management::{AppStop, Move, Operation, OperationSpec, OperationState, Phase, RestoreApp};
 use model::{Service, ServiceId, Task, TaskState};
 use std::sync::Arc;
 
@@ -42,10 +42,18 @@ pub(super) fn of_update(operation: &Operation) -> Option<&AppStop> {
     stop.filter(|_| operation.status.state == OperationState::Running)
 }
 
-/// The volumes whose users a running restore or update holds. A restore that is pending has not had its turn.
+/// True of a restore that has staged its files, or can't.
+pub(super) fn is_swapping(restore: &Operation) -> bool {
+    matches!(
+        restore.status.phase,
+        Phase::Stopping | Phase::Syncing | Phase::Restoring
+    )
+}
+
+/// The volumes whose users a running restore or update holds.
 pub(super) fn held_volumes(operation: &Operation) -> &[String] {
     match &operation.spec {
-        OperationSpec::RestoreApp(spec) if operation.status.phase != Phase::Pending => &spec.volumes,
+        OperationSpec::RestoreApp(spec) if is_swapping(operation) => &spec.volumes,
         _ => of_update(operation).map_or(&[], |stop| &stop.volumes),
     }
 }
@@ -116,7 +124,14 @@ fn is_held_by(draft: &Draft<'_>, operation: &Operation, task: &Task) -> bool {
 pub(crate) fn holds(draft: &Draft<'_>, task: &Task) -> bool {
     let mut unfinished = draft.apps().filter_map(|app| app.unfinished_restore.as_ref());
     running(draft).any(|operation| is_held_by(draft, operation, task))
-        || !task.is_standalone() && unfinished.any(|restore| followers::mounts_any(task, &restore.volumes))
+        || !task.is_standalone() && unfinished.any(|restore| awaits_restore(task, restore))
+}
+
+/// A task with an anonymous volume stops only once the restore is certain, as its successor gets an empty volume.
+fn awaits_restore(task: &Task, restore: &RestoreApp) -> bool {
+    let mut points = restore.snapshots.iter().filter_map(|one| one.mounted.as_ref());
+    followers::mounts_any(task, &restore.volumes)
+        || points.any(|point| point.member == task.origin.service_name)
 }
 
 /// True of a task that runs only until its dependants have stopped. No new task can rely on that task.
@@ -165,6 +180,10 @@ fn other_services(draft: &Draft<'_>, operation: &Operation) -> Vec<ServiceId> {
     match &operation.spec {
         OperationSpec::ProtectApp(spec) => members(&spec.app),
         OperationSpec::RemoveApp(spec) => members(&spec.app),
+        OperationSpec::RestoreApp(spec) => draft
+            .service(&spec.service)
+            .map(|service| members(service.app()))
+            .unwrap_or_default(),
         _ if of_update(operation).is_some() => operation.updated_services().cloned().collect(),
         _ => Vec::new(),
     }

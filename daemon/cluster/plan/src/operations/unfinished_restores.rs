@@ -1,5 +1,5 @@
-//! The mark of an app whose volumes may be of two moments. It is stored with the first step of a restore, as a step that fails or goes silent
-//! may have replaced its volume. The restore's commit clears the mark.
+//! The mark of an app whose volumes may be of two moments. It is stored with the first step that replaces a volume, as a step that fails or goes
+//! silent may have taken effect. The restore clears the mark when its last volume is in place.
 
 use crate::draft::Draft;
 use management::{App, RestoreApp};

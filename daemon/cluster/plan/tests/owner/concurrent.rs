@@ -20,7 +20,7 @@ const ACTIONS_PER_SEED: usize = 20;
 /// An action's name, its weight, and the action.
 type Choice = (&'static str, u32, fn(&mut Owner));
 
-const ACTIONS: [Choice; 12] = [
+const ACTIONS: [Choice; 14] = [
     ("back up all", 3, |owner| owner.back_up(Vec::new())),
     ("back up the app", 3, |owner| {
         owner.back_up(vec!["shop".to_owned()])
@@ -31,6 +31,10 @@ const ACTIONS: [Choice; 12] = [
             .last_restore()
             .iter()
             .for_each(|spec| owner.request(spec))
+    }),
+    ("put a folder back", 1, Owner::put_back),
+    ("let a swap fail", 1, |owner| {
+        owner.home.simulated.disks.fails_next_swap = true
     }),
     ("rehearse", 1, |owner| owner.request(&rehearsal())),
     ("update", 2, Owner::update),
@@ -96,6 +100,25 @@ impl Owner {
         }));
     }
 
+    fn put_back(&mut self) {
+        let Some(OperationSpec::RestoreApp(restore)) = self.home.last_restore() else {
+            return;
+        };
+        let saved = restore
+            .snapshots
+            .choose(&mut self.rng)
+            .cloned()
+            .unwrap_or_default();
+        self.request(&OperationSpec::PutBack(PutBack {
+            snapshot: saved.snapshot,
+            volume: saved.volume,
+            node: saved.node,
+            from: "album".to_owned(),
+            to: "album".to_owned(),
+            ..PutBack::default()
+        }));
+    }
+
     fn update(&mut self) {
         let update = self.home.publish(&["web"]);
         self.request(&update);
@@ -127,7 +150,8 @@ impl Owner {
             .operations()
             .filter(|one| one.status.state == OperationState::Running);
         if let Some(operation) = running.choose(&mut self.rng) {
-            self.home.cancel(&operation.id).unwrap();
+            let is_decided = operation.status.phase == Phase::Restoring && operation.status.has_staged();
+            assert_eq!(self.home.cancel(&operation.id).is_err(), is_decided);
         }
     }
 
@@ -202,6 +226,7 @@ impl Owner {
     /// Ends the faults, and follows the advice.
     fn recover(&mut self) {
         (self.home.jobs.seconds, self.home.jobs.failure_rate) = ((0, 0), 0.0);
+        self.home.simulated.disks.fails_next_swap = false;
         for second in 0.. {
             let open = self
                 .home

@@ -3,12 +3,13 @@
 //! `web` keeps `photos` and waits for `db`, which keeps `rows`; `mail` has no data. Each volume gets a record in each second in which its
 //! program runs, and the simulation stops if a program runs without records that were acknowledged.
 
+mod repository;
+
 use super::jobs::Jobs;
 use crate::simulated::{SECOND, SimulatedCluster, disks, node_id, spec};
 use controlapi::ClusterView;
 use management::*;
 use model::*;
-use rand::RngExt as _;
 use state::Transaction;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,6 +44,8 @@ pub struct Home {
     pub restored: Vec<Snapshot>,
     /// The volume whose restore fails.
     pub unreadable: Option<&'static str>,
+    /// The anonymous volumes that the boards have.
+    pub anonymous: Vec<SavedVolume>,
     pub jobs: Jobs,
     /// The volumes that were restored since the app last ran, each with [`Snapshot::step`].
     rewound: BTreeMap<String, usize>,
@@ -50,7 +53,7 @@ pub struct Home {
     pub saved_mixtures: Vec<String>,
     snapshots: Vec<Snapshot>,
     /// The same, as the repository lists them.
-    listing: Vec<model::Snapshot>,
+    pub listing: Vec<model::Snapshot>,
     /// The store in the last backup of the cluster.
     saved_store: Option<state::View>,
 }
@@ -87,6 +90,7 @@ impl Home {
             migrated: BTreeSet::new(),
             restored: Vec::new(),
             unreadable: None,
+            anonymous: Vec::new(),
             jobs: Jobs::default(),
             rewound: BTreeMap::new(),
             saved_mixtures: Vec::new(),
@@ -144,6 +148,7 @@ impl Home {
             );
         }
         simulated.pass(SECOND);
+        self.note_swaps();
         for task in self.running("shop_web") {
             let has = |release: Option<u32>| {
                 release.is_some_and(|release| image_of(&task).ends_with(&digest(release)))
@@ -163,6 +168,7 @@ impl Home {
             self.jobs.report(&mut self.simulated, &operation, event);
         }
         self.simulated.settle();
+        self.note_swaps();
     }
 
     /// True if a program runs that has a volume.
@@ -176,145 +182,6 @@ impl Home {
     pub fn is_mixed(&self) -> bool {
         let [one, other] = VOLUMES.map(|name| self.rewound.get(name));
         one != other
-    }
-
-    fn end_job(&mut self, operation: &Operation) -> StepEvent {
-        let (rate, rng) = (self.jobs.failure_rate, &mut self.simulated.rng);
-        if rate == 0.0 || !rng.random_bool(rate) {
-            return self.perform(operation);
-        }
-        // The files of a volume's restore are only staged, and its undo discards them.
-        if rng.random() && !matches!(operation.spec, OperationSpec::Restore(_)) {
-            self.perform(operation);
-        }
-        StepEvent::Failed("input/output error".to_owned())
-    }
-
-    fn perform(&mut self, operation: &Operation) -> StepEvent {
-        let Some(Step {
-            node,
-            action: Action::Backup(step),
-        }) = &operation.status.step
-        else {
-            panic!("{operation:?} has no job");
-        };
-        let mut output = StepOutput::default();
-        match step {
-            BackupStep::Save(share) => {
-                output.backup.volumes = self.save_shares(&[(node.clone().unwrap(), share.clone())]);
-                StepEvent::Done(output)
-            }
-            BackupStep::SaveTogether(shares) => {
-                output.backup.volumes = self.save_shares(shares);
-                StepEvent::Done(output)
-            }
-            BackupStep::SaveCluster => {
-                self.saved_store = Some(self.simulated.view.clone());
-                StepEvent::Done(output)
-            }
-            BackupStep::Restore { restore, .. } if self.unreadable == Some(&restore.volume) => {
-                StepEvent::Failed("no room".to_owned())
-            }
-            BackupStep::Restore { restore, .. } => {
-                self.restore(restore);
-                StepEvent::Done(output)
-            }
-            _ => StepEvent::Done(output),
-        }
-    }
-
-    /// The volumes of one step are saved at one moment. Programs write between two steps.
-    fn save_shares(&mut self, shares: &[(NodeId, Save)]) -> Vec<SavedVolume> {
-        disks::step(&mut self.simulated);
-        let step = self.snapshots.len();
-        let (moment, mut saved) = (SnapshotTag::Moment.with(step), Vec::new());
-        for (node, share) in shares {
-            let names = VOLUMES
-                .map(str::to_owned)
-                .into_iter()
-                .filter(|name| !share.done.contains(name));
-            for name in names.filter(|name| share.volumes.is_empty() || share.volumes.contains(name)) {
-                let Some(id) = self.save(node, &name, step) else {
-                    continue;
-                };
-                let incomplete = share.apps.iter().any(|app| app.is_partial);
-                if self.is_mixed() && !incomplete && !share.apps.is_empty() {
-                    self.saved_mixtures.push(id.clone());
-                }
-                self.listing.push(model::Snapshot {
-                    id: id.clone(),
-                    path: format!("{VOLUMES_PATH}{name}"),
-                    host: self
-                        .simulated
-                        .view
-                        .node(node)
-                        .unwrap()
-                        .description
-                        .hostname
-                        .clone(),
-                    tags: vec![moment.clone()],
-                    twin: share.twins.contains(&name),
-                    incomplete,
-                    size: 1,
-                    ..Default::default()
-                });
-                saved.push(SavedVolume {
-                    name,
-                    node: node.clone(),
-                    snapshot: (!incomplete).then_some(id),
-                    bytes: 1,
-                });
-            }
-        }
-        saved
-    }
-
-    fn save(&mut self, node: &NodeId, name: &str, step: usize) -> Option<String> {
-        let (view, disks) = (&self.simulated.view, &self.simulated.disks);
-        let is_open = view
-            .volumes()
-            .any(|volume| volume.spec.name == name && volume.writer.as_ref() == Some(node));
-        let records = disks
-            .rows
-            .get(&(node.clone(), name.to_owned()))
-            .copied()
-            .or(is_open.then_some(0))?;
-        self.snapshots.push(Snapshot {
-            records,
-            is_migrated: self.migrated.contains(name),
-            step,
-            moment: disks.acknowledged.values().sum(),
-        });
-        Some(format!("{:064}", self.snapshots.len() - 1))
-    }
-
-    /// The owner has agreed to lose the later records.
-    fn restore(&mut self, restore: &Restore) {
-        let (snapshot, name) = (
-            self.snapshots[restore.snapshot.parse::<usize>().unwrap()],
-            &restore.volume,
-        );
-        if self
-            .simulated
-            .view
-            .volumes()
-            .all(|volume| volume.spec.name != *name)
-        {
-            let disks = &mut self.simulated.disks;
-            disks
-                .rows
-                .insert((restore.node.clone(), name.clone()), snapshot.records);
-            disks
-                .acknowledged
-                .entry(name.clone())
-                .and_modify(|records| *records = snapshot.records);
-        }
-        match snapshot.is_migrated {
-            true => self.migrated.insert(name.clone()),
-            false => self.migrated.remove(name),
-        };
-        self.rewound.insert(name.clone(), snapshot.step);
-        self.restored.push(snapshot);
     }
 
     pub fn pass(&mut self, seconds: u32) {
@@ -567,6 +434,7 @@ impl Home {
                 snapshot: volume.last_backup?.snapshot,
                 time: self.simulated.now,
                 volume: volume.name,
+                ..AppSnapshot::default()
             })
         });
         let snapshots: Vec<AppSnapshot> = snapshots.collect::<Option<_>>()?;
@@ -589,10 +457,12 @@ impl Home {
     }
 
     pub fn recovery(&self, board: usize) -> OperationSpec {
+        let offers = self.status().recovery_offers();
         OperationSpec::RecoverApp(RecoverApp {
             app: APP.to_owned(),
             to: node_id(board),
-            snapshots: self.status().recovery_snapshots(),
+            snapshots: offers.first().map(RecoveryOffer::snapshots).unwrap_or_default(),
+            ..RecoverApp::default()
         })
     }
 

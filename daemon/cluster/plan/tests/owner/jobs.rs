@@ -40,7 +40,10 @@ fn boards(simulated: &SimulatedCluster, operation: &Operation) -> Option<Vec<Nod
 
 fn keeps_app_down(operation: &Operation) -> bool {
     match operation.spec {
-        OperationSpec::RestoreApp(_) => operation.status.phase != Phase::Pending,
+        OperationSpec::RestoreApp(_) => matches!(
+            operation.status.phase,
+            Phase::Stopping | Phase::Syncing | Phase::Restoring
+        ),
         _ => operation
             .status
             .app

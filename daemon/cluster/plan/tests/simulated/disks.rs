@@ -20,6 +20,18 @@ pub struct Disks {
     pub rows: BTreeMap<Place, u64>,
     /// Volumes that no container may use, by the operation that holds them; true of those that have arrived.
     pub held: BTreeMap<Place, (OperationId, bool)>,
+    /// The restored rows that wait beside their volumes, by the operation that has sealed them.
+    pub sealed: BTreeMap<Place, (OperationId, u64, Restore)>,
+    /// The sealed restores that boards have put in place.
+    pub swapped: Vec<Restore>,
+    /// True if the next board that swaps gives up before its last volume.
+    pub fails_next_swap: bool,
+    /// The swaps that have failed. A repeated step has the same outcome.
+    failed_swaps: BTreeSet<(NodeId, OperationId)>,
+    /// True while swaps fail without any effect.
+    pub refuses_swaps: bool,
+    /// The board whose swap does not end.
+    pub stalled_swap: Option<NodeId>,
     /// Boards without room for another volume.
     pub full: BTreeSet<NodeId>,
     /// The boards that have an anonymous volume with files, and since when.
@@ -51,7 +63,8 @@ pub fn is_held(simulated: &SimulatedCluster, task: &Task) -> bool {
     let node = task.node_id.clone().unwrap_or_default();
     let lacks_disk = simulated.disks.data_disk.get(&node) == Some(&false);
     spec::data_mounts(task).any(|mount| {
-        lacks_disk && mount.name == "db" || simulated.disks.held.contains_key(&(node.clone(), mount.name))
+        let (disks, place) = (&simulated.disks, (node.clone(), mount.name));
+        lacks_disk && place.1 == "db" || disks.held.contains_key(&place) || disks.sealed.contains_key(&place)
     })
 }
 
@@ -129,6 +142,9 @@ fn perform(simulated: &mut SimulatedCluster, operation: &Operation) -> bool {
     if status.state == OperationState::Running && simulated.disks.stalled == Some(status.phase) {
         return false;
     }
+    if status.state.is_committed() && step.node.is_some() && step.node == simulated.disks.stalled_swap {
+        return false;
+    }
     let before = simulated
         .disks
         .performed
@@ -180,14 +196,7 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
                 disks.held.insert(at(node, name), (id.clone(), true));
             }
         }
-        Action::Settle { committed } => {
-            let Disks { held, rows, .. } = &mut simulated.disks;
-            for (place, (_, has_arrived)) in held.extract_if(.., |(on, _), (by, _)| on == node && by == id) {
-                if has_arrived != *committed {
-                    rows.remove(&place);
-                }
-            }
-        }
+        Action::Settle { committed } => return settle(&mut simulated.disks, id, node, *committed),
         Action::CreateReplicated(volume, spec) if simulated.view.volume(volume).is_none() => {
             let volume = ReplicatedVolume {
                 id: volume.clone(),
@@ -224,6 +233,40 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
         _ => {}
     }
     StepEvent::Done(StepOutput::default())
+}
+
+fn settle(disks: &mut Disks, id: &OperationId, node: &NodeId, committed: bool) -> StepEvent {
+    if committed && disks.refuses_swaps {
+        return StepEvent::Failed("the disk is missing".to_owned());
+    }
+    let held = disks
+        .held
+        .extract_if(.., |(on, _), (by, _)| on == node && by == id);
+    for (place, (_, has_arrived)) in held {
+        if has_arrived != committed {
+            disks.rows.remove(&place);
+        }
+    }
+    let sealed = disks
+        .sealed
+        .extract_if(.., |(on, _), (by, ..)| on == node && by == id);
+    let mut sealed: Vec<_> = sealed.filter(|_| committed).collect();
+    let fails = !sealed.is_empty() && std::mem::take(&mut disks.fails_next_swap);
+    sealed.truncate(sealed.len() - usize::from(fails));
+    for (place, (_, rows, restore)) in sealed {
+        disks
+            .acknowledged
+            .entry(place.1.clone())
+            .and_modify(|count| *count = rows);
+        disks.rows.insert(place, rows);
+        disks.swapped.push(restore);
+    }
+    let swap = (node.clone(), id.clone());
+    disks.failed_swaps.extend(fails.then(|| swap.clone()));
+    match disks.failed_swaps.contains(&swap) {
+        true => StepEvent::Failed("input/output error".to_owned()),
+        false => StepEvent::Done(StepOutput::default()),
+    }
 }
 
 fn act_as_leader(simulated: &mut SimulatedCluster, id: &OperationId, action: &Action) {
@@ -265,6 +308,7 @@ fn report(simulated: &mut SimulatedCluster) {
             is_complete: true,
             volumes: volumes.collect(),
             data_disks: BTreeSet::new(),
+            disks_folder: Some(format!("/{}/disks", node.description.hostname)),
         };
         if let Some(at) = simulated.disks.anonymous.get(&node.id) {
             let entry = inventory.volumes.entry("0123abcd".to_owned()).or_default();

@@ -164,7 +164,7 @@ const RELEASE_BUILD: Part = Part {
 };
 
 /// The parts that `--all` adds, in their order.
-pub const SECOND_TIER: [&Part; 35] = [
+pub const SECOND_TIER: [&Part; 36] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
@@ -243,6 +243,24 @@ pub const SECOND_TIER: [&Part; 35] = [
         work: Work::Clusters(
             "package(bramble-e2e) and test(/^(backup_moments::|backup_operations::|disaster_recovery::|page_backups::|turns::|backup::backups_go_to_servers)/)",
         ),
+    },
+    &Part {
+        name: "e2e-restores",
+        covers: "Restores with a power cut at each step, anonymous volumes, folders that are put back, the loss of the board with the backups",
+        minutes: 6,
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/clients/workflows/src/backup",
+            "daemon/cluster/plan/src/operations",
+            "daemon/controllers/src/backups",
+            "daemon/storage/backup/src/restore",
+            "daemon/storage/disks",
+            "daemon/storage/volumes",
+            "tests/e2e/tests/backup_disk",
+            "tests/e2e/tests/put_back",
+            "tests/e2e/tests/restores",
+        ]],
+        work: Work::Clusters("package(bramble-e2e) and test(/^(backup_disk|put_back|restores)::/)"),
     },
     &Part {
         name: "e2e-boards",

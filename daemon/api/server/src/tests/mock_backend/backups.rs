@@ -21,6 +21,13 @@ impl Backups for MockBackend {
         } = request;
         Ok(said(format!("{action:?} at {repository}")))
     }
+    async fn plan_cluster_restore(
+        &self,
+        _: management::RestoreClusterRequest,
+    ) -> Result<management::RestoreClusterPlan, Error> {
+        Ok(management::RestoreClusterPlan::default())
+    }
+
     async fn restore_cluster(
         &self,
         request: management::RestoreClusterRequest,

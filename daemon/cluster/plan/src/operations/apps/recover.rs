@@ -1,11 +1,13 @@
 //! An app continues on another board, with the last backups of its lost volumes. Only a user starts that, as it discards newer writes.
 
 use super::Target;
-use crate::apps;
+use crate::apps::{self, data::LocalData, data::is_gone};
 use crate::board_constraints::retarget_service;
 use crate::draft::{Draft, takes_tasks};
+use crate::operations::restores::aftermath;
 use crate::operations::{Failure, Next, present, unfinished_restores};
-use management::{Operation, OperationSpec, RecoverApp, Restore};
+use management::{AppStatus, Operation, OperationSpec, RecoverApp, RecoveryOffer, Restore};
+use model::VolumeBackup;
 
 pub(super) fn plan(
     draft: &Draft<'_>,
@@ -40,31 +42,77 @@ pub(super) fn plan(
             "{board} does not accept tasks (docker node update --availability active {board})"
         ));
     }
+    let offer = chosen_offer(draft, app, &status, spec)?;
+    let restore = |volume: &str, backup: &VolumeBackup| Restore {
+        snapshot: backup.snapshot.clone(),
+        source: volume.to_owned(),
+        volume: volume.to_owned(),
+        node: to.id.clone(),
+        place: offer.place,
+        passed_over: spec
+            .passed_over
+            .iter()
+            .filter(|newer| newer.volume == volume)
+            .cloned()
+            .collect(),
+        ..Restore::default()
+    };
     let mut parts = Vec::new();
-    for local in &app.data.local {
-        let Some(copy) = local.lost_copy(draft) else {
-            continue;
-        };
-        let volume = &local.name;
-        let backup = local.last_backup.as_ref().ok_or_else(|| match local.is_folder() {
-            true => format!("folder {volume} has no backup. If {board} has its files: bramble volume use {volume} {board}"),
-            false => format!("volume {volume} has no backup. To continue without its files: bramble volume start-empty {volume}"),
-        })?;
-        parts.push(OperationSpec::Restore(Restore {
-            snapshot: backup.snapshot.clone(),
-            source: volume.clone(),
-            volume: volume.clone(),
-            node: to.id.clone(),
-            instead_of: Some(copy.node.clone()),
-            ..Restore::default()
-        }));
+    for (volume, backup) in &offer.backups {
+        let mut local = app.data.local.iter();
+        let lost = local
+            .find(|local| local.name == *volume)
+            .and_then(|local| local.lost_copy(draft));
+        parts.push(Restore {
+            instead_of: lost.map(|copy| copy.node.clone()),
+            ..restore(volume, backup)
+        });
     }
-    if status.recovery_snapshots() != spec.snapshots {
-        return Err(format!(
-            "the lost volumes of {name}, or their backups, have changed since you were asked: try again"
-        ));
+    for volume in apps::moment::last(draft, name, offer.place).volumes {
+        let is_lost = volume.node.as_ref().is_some_and(|node| is_gone(draft, node));
+        if let Some((point, backup)) = volume.mounted.zip(volume.backup).filter(|_| is_lost) {
+            parts.push(Restore {
+                volume: point.volume_name(),
+                mounted: Some(point),
+                ..restore(&volume.name, &backup)
+            });
+        }
     }
-    Ok((format!("continue {name} on {board}"), parts))
+    let title = format!("continue {name} on {board}");
+    Ok((title, parts.into_iter().map(OperationSpec::Restore).collect()))
+}
+
+/// The offer that the user has agreed to.
+fn chosen_offer(
+    draft: &Draft<'_>,
+    app: &Target,
+    status: &AppStatus,
+    spec: &RecoverApp,
+) -> Result<RecoveryOffer, String> {
+    let (mut offers, name) = (status.recovery_offers(), &app.name);
+    if !offers.is_empty() {
+        offers.retain(|offer| offer.snapshots() == spec.snapshots);
+        return offers.pop().ok_or_else(|| {
+            format!(
+                "the lost volumes of {name}, or their backups, have changed since you were asked: try again"
+            )
+        });
+    }
+    let is_unsaved = |local: &&LocalData| {
+        local.lost_copy(draft).is_some() && local.last_backup.is_none() && local.second_backup.is_none()
+    };
+    let board = draft.node_name(&spec.to);
+    Err(match app.data.local.iter().find(is_unsaved) {
+        Some(LocalData { name: folder, .. }) if folder.starts_with('/') => {
+            format!("folder {folder} has no backup. If {board} has its files: bramble volume use {folder} {board}")
+        }
+        Some(LocalData { name: volume, .. }) => format!(
+            "volume {volume} has no backup. To continue without its files: bramble volume start-empty {volume}"
+        ),
+        None => status.absent_backups().unwrap_or_else(|| {
+            format!("no place has backups of all lost volumes of {name}: restore each with bramble restore --volume")
+        }),
+    })
 }
 
 /// The services without volumes follow too.
@@ -87,5 +135,8 @@ pub(super) fn commit(
     let parts = super::parts_of(draft, operation);
     let restored: Vec<String> = parts.flat_map(|part| part.spec.volumes().to_vec()).collect();
     unfinished_restores::clear(draft, &restored);
+    if !restored.is_empty() {
+        aftermath::restart_app(draft, &app.name, None);
+    }
     Ok(Next::Finish(Vec::new()))
 }

@@ -3,7 +3,7 @@
 use super::{Claim, Priority, Resource};
 use crate::apps;
 use crate::draft::Draft;
-use crate::operations::{backups, stops, updates};
+use crate::operations::{backups, restores, stops, updates};
 use management::{Action, Operation, OperationSpec, OperationState, Phase, Step};
 use model::NodeId;
 
@@ -48,6 +48,7 @@ pub(super) fn locks(draft: &Draft<'_>, operation: &Operation) -> Vec<Claim> {
         (OperationSpec::UpdateApp(_), Phase::Saving) if stops::of_update(operation).is_none() => {
             Some(Resource::Disruption.shared())
         }
+        (OperationSpec::RestoreApp(_), _) if !stops::is_swapping(operation) => None,
         (OperationSpec::UpdateApp(_) | OperationSpec::RestoreApp(_), _) => {
             Some(Resource::Disruption.exclusive())
         }
@@ -92,7 +93,7 @@ pub(super) fn turns(draft: &Draft<'_>, operation: &Operation) -> Vec<Claim> {
             turns.extend(own_files);
         }
         (OperationSpec::RestoreApp(spec), _) => {
-            turns.extend(own_files.chain(slots(updates::restore::boards(draft, operation, spec))));
+            turns.extend(own_files.chain(slots(restores::snapshots::boards(draft, operation, spec))));
         }
         (OperationSpec::RecoverApp(spec), _) => {
             let volumes = apps::data::of(draft, &draft.members_of(&spec.app)).saved_volumes();

@@ -2,16 +2,17 @@
 //!
 //! ```text
 //!  a registry's answer ── record: news are stored ── readiness: may an update begin? ── update: the operation
-//!                                                                 data: what to save ──┘    └─ restore: a user's way back
+//!                                                                 data: what to save ──┘
 //! ```
 
 mod data;
 mod readiness;
 mod record;
-pub(super) mod restore;
 mod saving;
 pub(super) mod update;
 mod watch;
+
+pub(super) use record::failure;
 
 use super::claims::{Claim, Resource};
 use super::stops;
@@ -20,7 +21,7 @@ use crate::draft::time::after;
 use crate::draft::{Draft, Subject};
 use jiff::SignedDuration;
 use management::{ImageUpdateState, ImageUpdateStatus, Operation, OperationSpec, Phase, UpdateApp};
-use model::{ReplicatedVolume, Service, Timestamp, UPDATE_LABEL};
+use model::{ReplicatedVolume, Service, ServiceId, Timestamp, UPDATE_LABEL};
 use rand::Rng;
 use readiness::Readiness;
 use state::View;
@@ -96,6 +97,13 @@ fn status(draft: &Draft<'_>, service: &Service) -> ImageUpdateStatus {
     }
 }
 
+/// Ends the offer to restore the data from before the update to this digest.
+pub(super) fn forget_failure(draft: &mut Draft<'_>, service: &ServiceId, digest: &str) {
+    record::edit(draft, service, |updates| {
+        updates.failure.take_if(|failure| failure.digest == digest);
+    });
+}
+
 /// The lock that an update has while it pulls a service's image.
 pub(super) fn registry_lock(service: &Service) -> Claim {
     Resource::Registry(service.spec.registry().to_owned()).exclusive()
@@ -118,7 +126,10 @@ pub(super) fn needs_open(draft: &Draft<'_>, operation: &Operation, volume: &Repl
             .iter()
             .any(|member| member.spec.task_template.mounts_volume(name))
     };
-    stops::held_volumes(operation).contains(name)
+    let is_restored =
+        matches!(&operation.spec, OperationSpec::RestoreApp(spec) if spec.volumes.contains(name));
+    is_restored && operation.status.phase != Phase::Pending
+        || stops::held_volumes(operation).contains(name)
         || operation.status.phase == Phase::Saving && updated.is_some_and(is_mounted)
 }
 

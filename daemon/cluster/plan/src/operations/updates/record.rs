@@ -15,7 +15,7 @@ pub(super) fn check<'d>(draft: &'d Draft<'_>, service: &Service) -> Option<&'d I
     check.filter(|check| check.image == service.spec.image())
 }
 
-pub(super) fn failure(service: &Service) -> Option<&AppFailure> {
+pub(in crate::operations) fn failure(service: &Service) -> Option<&AppFailure> {
     service.updates.as_ref()?.failure.as_ref()
 }
 

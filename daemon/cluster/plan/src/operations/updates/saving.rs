@@ -194,22 +194,16 @@ fn save(
     outcome: Option<Outcome>,
 ) -> Result<Option<Next>, Failure> {
     if let Some(Ok(output)) = &outcome {
-        for SavedVolume {
-            name: volume,
-            node,
-            snapshot,
-            ..
-        } in output.backup.volumes.clone()
-        {
-            let is_needed = copies.contains(&(volume.clone(), node.clone()));
+        for saved in &output.backup.volumes {
+            let Some(mut own) = as_restored(draft, copies, saved) else {
+                continue;
+            };
             let snapshots = &mut progress(operation).snapshots;
-            snapshots.retain(|old| (&old.volume, &old.node) != (&volume, &node));
-            snapshots.extend(snapshot.filter(|_| is_needed).map(|snapshot| AppSnapshot {
-                volume,
-                node: node.clone(),
-                snapshot,
-                time: draft.now,
-            }));
+            snapshots.retain(|old| (&old.volume, &old.node) != (&own.volume, &own.node));
+            if let Some(id) = &saved.snapshot {
+                own.snapshot.clone_from(id);
+                snapshots.push(own);
+            }
         }
     }
     // A backup without names would save the whole cluster.
@@ -225,6 +219,36 @@ fn save(
     }
     operation.status.backup = None;
     Ok(None)
+}
+
+/// A saved volume as the restore after a failed update takes it, without its snapshot. A service gets an anonymous volume back under a name.
+fn as_restored(draft: &Draft<'_>, copies: &Copies, saved: &SavedVolume) -> Option<AppSnapshot> {
+    let named = AppSnapshot {
+        volume: saved.name.clone(),
+        node: saved.node.clone(),
+        time: draft.now,
+        ..AppSnapshot::default()
+    };
+    if copies.contains(&(saved.name.clone(), saved.node.clone())) {
+        return Some(named);
+    }
+    let point = saved.mounted.as_ref()?;
+    let is_user = |service: &Service| {
+        service.spec.name == point.member
+            && service.standalone.is_none()
+            && crate::apps::anonymous::are_data(draft, service)
+            && draft.label_options(&service.id).update.backup != spec::UpdateBackup::Nothing
+    };
+    draft
+        .services()
+        .iter()
+        .any(|service| is_user(service))
+        .then(|| AppSnapshot {
+            volume: point.volume_name(),
+            source: Some(saved.name.clone()),
+            mounted: Some(point.clone()),
+            ..named
+        })
 }
 
 /// Names each copy's snapshot, and fails if one is missing.

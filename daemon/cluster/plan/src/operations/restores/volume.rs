@@ -5,14 +5,15 @@
 //! ```
 //! A replicated volume gets its files within the first step.
 
-use super::{Failure, Next, Outcome, backups, followers, present};
+use super::{aftermath, has_failed_over, note_damage};
 use crate::board_constraints::retarget_service;
 use crate::draft::Draft;
-use management::{Action, BackupOutput, BackupStep, FailureKind, Operation, Phase, Restore, Step};
+use crate::operations::{Failure, Next, Outcome, backups, followers, passed_over, present};
+use management::{Action, BackupStep, Operation, Phase, Restore, Step};
 use model::{Contents, LocalCopy};
 
 /// Returns the title.
-pub(super) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String> {
+pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String> {
     backups::check_set_up(draft, spec.place)?;
     model::check_volume_name(&spec.source)?;
     backups::check_snapshot_id(&spec.snapshot)?;
@@ -41,7 +42,7 @@ fn replaced_copy<'d>(draft: &'d Draft<'_>, spec: &Restore) -> Option<&'d LocalCo
     named.filter(|copy| copy.has_data()).or_else(|| volume.primary())
 }
 
-pub(super) fn next(
+pub(in crate::operations) fn next(
     draft: &mut Draft<'_>,
     operation: &mut Operation,
     spec: &Restore,
@@ -77,27 +78,16 @@ pub(super) fn next(
             volume.restore(from.as_ref(), (&spec.node, &board), now)
         });
     }
-    Ok(Next::Finish(settle(operation)))
-}
-
-/// True if the current step restores a replicated volume that another board has opened since.
-pub(super) fn has_failed_over(draft: &Draft<'_>, operation: &Operation) -> bool {
-    let action = operation.status.step.as_ref().map(|step| &step.action);
-    let Some(Action::Backup(BackupStep::Restore { restore, .. })) = action else {
-        return false;
-    };
-    let writer = draft
-        .volume_named(&restore.volume)
-        .and_then(|volume| volume.writer.as_ref());
-    writer.is_some_and(|writer| *writer != restore.node)
-}
-
-/// A restore from a damaged backup takes effect all the same, and ends as incomplete.
-pub(super) fn note_damage(operation: &mut Operation, volume: &str, restored: &BackupOutput) {
-    if !restored.failures.is_empty() {
-        let message = format!("{volume} is missing files because its backup is damaged");
-        Failure::new(FailureKind::MissingData, message).record(&mut operation.status);
+    passed_over::release(draft, &spec.snapshot);
+    passed_over::hold(draft, &spec.passed_over, spec.place);
+    if let Some(point) = &spec.mounted {
+        aftermath::mount(draft, point, &spec.volume);
     }
+    // A part leaves that to its operation: a migration must not be interrupted for the next volume.
+    if operation.parent.is_none() {
+        aftermath::restart_users(draft, &spec.volume);
+    }
+    Ok(Next::Finish(settle(operation)))
 }
 
 /// Lets the services follow whose constraints ask for the board of the replaced copy.

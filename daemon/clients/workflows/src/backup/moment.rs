@@ -1,0 +1,110 @@
+//! Chooses the snapshots of one moment of an app. Pure.
+
+use super::snapshots::Listing;
+use super::{Snapshot, passed_over};
+use anyhow::Context as _;
+use model::{AppSnapshot, SnapshotTag, is_anonymous_name};
+
+/// The snapshots that take an app back to one moment.
+#[derive(Debug, Default)]
+pub(super) struct Moment {
+    /// Of the app's named volumes, and of its anonymous ones.
+    pub snapshots: Vec<Snapshot>,
+    /// Each volume's newest snapshot, if that is newer, and of an incomplete moment.
+    pub passed_over: Vec<AppSnapshot>,
+}
+
+/// The moment of the snapshot whose ID has this prefix, or else the last complete one. `volumes`: the app's named volumes.
+pub(super) fn choose(
+    listing: &Listing,
+    app: &str,
+    volumes: &[String],
+    id: Option<&str>,
+) -> anyhow::Result<Moment> {
+    let all = id.map_or_else(|| listing.candidates(), |_| listing.snapshots.clone());
+    let mut usable: Vec<&Snapshot> = all.iter().filter(|one| !one.twin).collect();
+    if let Some(id) = id {
+        let chosen = all.iter().find(|one| one.id.starts_with(id));
+        let chosen = chosen.with_context(|| format!("no backup has the id {id}: see bramble backup ls"))?;
+        usable.retain(|one| one.tag(SnapshotTag::Moment) == chosen.tag(SnapshotTag::Moment));
+    }
+    let is_anonymous = |one: &Snapshot| {
+        one.volume()
+            .is_some_and(|name| is_anonymous_name(name) && !volumes.iter().any(|own| own == name))
+            && one.values(SnapshotTag::App).any(|name| name == app)
+    };
+    // A volume that was added after the backup stays as it is.
+    let mut saved = volumes.to_vec();
+    saved.retain(|name| usable.iter().any(|one| one.volume() == Some(name)));
+    let named = model::last_moment(&usable, &saved);
+    let first = match &named {
+        Some(named) => named.first().copied(),
+        None => usable
+            .iter()
+            .copied()
+            .rfind(|one| saved.is_empty() && is_anonymous(one) && one.is_whole()),
+    };
+    let moment = first.and_then(|first| first.tag(SnapshotTag::Moment)).with_context(|| {
+        format!("{app} has no such complete backup of one moment: see bramble backup ls, and restore single volumes with --volume")
+    })?;
+    let is_of_moment = |one: &Snapshot| one.tag(SnapshotTag::Moment) == Some(moment);
+    let anonymous = usable
+        .iter()
+        .copied()
+        .filter(|one| is_anonymous(one) && is_of_moment(one));
+    let snapshots: Vec<Snapshot> = named.into_iter().flatten().chain(anonymous).cloned().collect();
+    let newer = |chosen: &Snapshot| passed_over::newer_than(chosen, &all);
+    Ok(Moment {
+        passed_over: snapshots.iter().filter_map(newer).collect(),
+        snapshots,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each word is a snapshot of the app `shop`: its volume (`a` is anonymous), its moment, and `i` if it is incomplete.
+    fn chosen(words: &str, volumes: &[&str], id: Option<&str>) -> Option<String> {
+        let snapshot = |id: &str| Snapshot {
+            id: id.to_owned(),
+            path: format!(
+                "/volumes/{}",
+                id[..1].repeat(if id.starts_with('a') { 64 } else { 1 })
+            ),
+            incomplete: id.ends_with('i'),
+            tags: vec![SnapshotTag::Moment.with(&id[1..2]), SnapshotTag::App.with("shop")],
+            ..Snapshot::default()
+        };
+        let listing = Listing {
+            snapshots: words.split(' ').map(snapshot).collect(),
+            unreadable: Vec::new(),
+            cluster: None,
+        };
+        let volumes: Vec<String> = volumes.iter().map(|name| (*name).to_owned()).collect();
+        let moment = choose(&listing, "shop", &volumes, id).ok()?;
+        let ids = |all: &[Snapshot]| Vec::from_iter(all.iter().map(|one| one.id.as_str())).join(" ");
+        let newer = Vec::from_iter(moment.passed_over.iter().map(|one| one.snapshot.as_str()));
+        Some(format!("{} | {}", ids(&moment.snapshots), newer.join(" ")))
+    }
+
+    #[test]
+    fn a_moment_has_the_anonymous_volumes_too() {
+        assert_eq!(chosen("d1 a1 d2 a2", &["d"], None).unwrap(), "d2 a2 | ");
+        assert_eq!(
+            chosen("d1 a1 d2 a2", &["d", "new"], Some("a1")).unwrap(),
+            "d1 a1 | "
+        );
+        assert_eq!(chosen("a1 a2", &[], None).unwrap(), "a2 | ");
+    }
+
+    #[test]
+    fn newer_snapshots_of_incomplete_moments_are_named() {
+        assert_eq!(
+            chosen("d1 p1 d2i p2i p3i", &["d", "p"], None).unwrap(),
+            "d1 p1 | d2i p3i"
+        );
+        assert_eq!(chosen("d1 p1 d2i p2i", &["d", "p"], Some("p2")), None);
+        assert_eq!(chosen("d1i a1", &["d"], None), None);
+    }
+}

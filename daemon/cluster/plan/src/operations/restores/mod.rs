@@ -1,0 +1,40 @@
+//! Restores of volumes and apps. Boards stage the files beside the volumes; the commit decides that they count; the boards then swap them in.
+//!
+//! Every way back ends in [`aftermath`], which mends what was derived from the old data.
+
+pub(super) mod aftermath;
+pub(super) mod app;
+pub(super) mod snapshots;
+pub(super) mod swap;
+pub(super) mod volume;
+
+use super::Failure;
+use crate::draft::Draft;
+use management::{Action, BackupOutput, BackupStep, FailureKind, Operation, Restore, Step};
+
+/// The volumes that a step restores.
+fn restored_by(step: &Step) -> &[Restore] {
+    match &step.action {
+        Action::Backup(BackupStep::Restore { restore, .. }) => std::slice::from_ref(restore),
+        Action::Backup(BackupStep::Stage(staging)) => &staging.volumes,
+        _ => &[],
+    }
+}
+
+/// True if the current step restores a replicated volume that another board has opened since.
+pub(super) fn has_failed_over(draft: &Draft<'_>, operation: &Operation) -> bool {
+    let mut restores = operation.status.step.iter().flat_map(restored_by);
+    restores.any(|restore| {
+        let volume = draft.volume_named(&restore.volume);
+        let writer = volume.and_then(|volume| volume.writer.as_ref());
+        writer.is_some_and(|writer| *writer != restore.node)
+    })
+}
+
+/// A restore from a damaged backup takes effect all the same, and ends as incomplete.
+pub(super) fn note_damage(operation: &mut Operation, volume: &str, restored: &BackupOutput) {
+    if !restored.failures.is_empty() {
+        let message = format!("{volume} is missing files because its backup is damaged");
+        Failure::new(FailureKind::MissingData, message).record(&mut operation.status);
+    }
+}

@@ -1,0 +1,106 @@
+//! The snapshots that an app's restore takes, and the boards that get them.
+
+use crate::draft::Draft;
+use crate::operations::{backups, opening, updates};
+use management::{Operation, Restore, RestoreApp};
+use model::{AppSnapshot, LocalCopy, NodeId};
+use std::collections::BTreeSet;
+
+/// The snapshots that the user chose, or else those of the failed update.
+pub(super) fn offered(draft: &Draft<'_>, spec: &RestoreApp) -> Result<Vec<AppSnapshot>, String> {
+    if !spec.snapshots.is_empty() {
+        for one in &spec.snapshots {
+            backups::check_snapshot_id(&one.snapshot)?;
+            model::check_volume_name(&one.volume)?;
+            one.source.as_deref().map_or(Ok(()), model::check_volume_name)?;
+        }
+        let named: BTreeSet<&String> = spec.snapshots.iter().map(|one| &one.volume).collect();
+        let is_locked = named == spec.volumes.iter().collect::<BTreeSet<_>>();
+        return match is_locked && draft.service(&spec.service).is_some() {
+            true => Ok(spec.snapshots.clone()),
+            false => Err(
+                "a restore needs a service of the app, and one snapshot for each of its volumes".to_owned(),
+            ),
+        };
+    }
+    let failure = draft
+        .service(&spec.service)
+        .and_then(|service| updates::failure(service));
+    let failure =
+        failure.filter(|failure| failure.digest == spec.digest && failure.volumes() == spec.volumes);
+    let snapshots = failure.map(|failure| failure.snapshots.clone());
+    snapshots
+        .filter(|snapshots| !snapshots.is_empty())
+        .ok_or_else(|| "the service has no such failed update with a backup: see bramble app".to_owned())
+}
+
+/// The snapshots that have not taken their volumes' places.
+pub(super) fn remaining(operation: &Operation) -> &[AppSnapshot] {
+    let progress = operation.status.app.as_ref();
+    progress.map_or(&[], |progress| &progress.snapshots)
+}
+
+pub(super) fn is_replicated(draft: &Draft<'_>, snapshot: &AppSnapshot) -> bool {
+    draft.volume_named(&snapshot.volume).is_some()
+}
+
+/// The board that has a local volume's copy now: the volume may have moved since its backup.
+pub(super) fn home(draft: &Draft<'_>, snapshot: &AppSnapshot) -> NodeId {
+    let moved = draft.local_volume(&snapshot.volume).and_then(|volume| {
+        let stays = volume.copy_on(&snapshot.node).is_some_and(LocalCopy::has_data);
+        // With several copies, the primary one is another task's data.
+        let is_single = volume.copies.iter().filter(|copy| copy.has_data()).count() == 1;
+        volume.primary().filter(|_| !stays && is_single)
+    });
+    moved.map_or(&snapshot.node, |copy| &copy.node).clone()
+}
+
+/// The boards of the local volumes that are still to be restored.
+pub(in crate::operations) fn homes(
+    draft: &Draft<'_>,
+    operation: &Operation,
+    spec: &RestoreApp,
+) -> Vec<NodeId> {
+    let left = match &operation.status.app {
+        Some(progress) => progress.snapshots.clone(),
+        None => offered(draft, spec).unwrap_or_default(),
+    };
+    let local = left.iter().filter(|one| !is_replicated(draft, one));
+    local.map(|snapshot| home(draft, snapshot)).collect()
+}
+
+/// All boards that may get one of the remaining steps.
+pub(in crate::operations) fn boards(
+    draft: &Draft<'_>,
+    operation: &Operation,
+    spec: &RestoreApp,
+) -> Vec<NodeId> {
+    let replicated = spec.volumes.iter().filter_map(|name| draft.volume_named(name));
+    let copies = replicated
+        .flat_map(|volume| &volume.copies)
+        .map(|copy| copy.node.clone());
+    copies.chain(homes(draft, operation, spec)).collect()
+}
+
+/// A snapshot's restore, on the board that has the volume now.
+///
+/// # Errors
+/// While no board has a replicated volume open.
+pub(super) fn restore_of(
+    draft: &Draft<'_>,
+    spec: &RestoreApp,
+    snapshot: &AppSnapshot,
+) -> Result<Restore, String> {
+    Ok(Restore {
+        snapshot: snapshot.snapshot.clone(),
+        source: snapshot.source.as_ref().unwrap_or(&snapshot.volume).clone(),
+        volume: snapshot.volume.clone(),
+        node: match draft.volume_named(&snapshot.volume) {
+            Some(volume) => opening::open_on(draft, volume)?,
+            None => home(draft, snapshot),
+        },
+        replace: true,
+        place: spec.place,
+        ..Restore::default()
+    })
+}

@@ -1,0 +1,214 @@
+//! The backup repository of a [`Home`], and the effects of the boards' jobs on it.
+
+use super::{Home, Snapshot, VOLUMES};
+use crate::simulated::disks;
+use management::*;
+use model::*;
+use rand::RngExt as _;
+
+impl Home {
+    pub(super) fn note_swaps(&mut self) {
+        for restore in std::mem::take(&mut self.simulated.disks.swapped) {
+            self.note_restored(&restore);
+        }
+    }
+
+    pub(super) fn end_job(&mut self, operation: &Operation) -> StepEvent {
+        let (rate, rng) = (self.jobs.failure_rate, &mut self.simulated.rng);
+        if rate == 0.0 || !rng.random_bool(rate) {
+            return self.perform(operation);
+        }
+        // The files of a volume's restore are only staged, and its undo discards them.
+        if rng.random() && !matches!(operation.spec, OperationSpec::Restore(_)) {
+            self.perform(operation);
+        }
+        StepEvent::Failed("input/output error".to_owned())
+    }
+
+    fn perform(&mut self, operation: &Operation) -> StepEvent {
+        let Some(Step {
+            node,
+            action: Action::Backup(step),
+        }) = &operation.status.step
+        else {
+            panic!("{operation:?} has no job");
+        };
+        let mut output = StepOutput::default();
+        match step {
+            BackupStep::Save(share) => {
+                output.backup.volumes = self.save_shares(&[(node.clone().unwrap(), share.clone())]);
+                StepEvent::Done(output)
+            }
+            BackupStep::SaveTogether(shares) => {
+                output.backup.volumes = self.save_shares(shares);
+                StepEvent::Done(output)
+            }
+            BackupStep::SaveCluster => {
+                self.saved_store = Some(self.simulated.view.clone());
+                StepEvent::Done(output)
+            }
+            BackupStep::Restore { restore, .. } if self.unreadable == Some(&restore.volume) => {
+                StepEvent::Failed("no room".to_owned())
+            }
+            BackupStep::Restore { restore, .. } => {
+                self.restore(restore);
+                StepEvent::Done(output)
+            }
+            BackupStep::Stage(staging) => self.stage(&operation.id, staging),
+            _ => StepEvent::Done(output),
+        }
+    }
+
+    fn stage(&mut self, id: &OperationId, Staging { volumes, pass }: &Staging) -> StepEvent {
+        if volumes.iter().any(|one| self.unreadable == Some(&one.volume)) {
+            return StepEvent::Failed("no room".to_owned());
+        }
+        assert!(
+            *pass < StagingPass::Seal || !self.uses_data(),
+            "files are sealed while the app runs"
+        );
+        for restore in volumes {
+            match (pass, self.is_replicated(&restore.volume)) {
+                (StagingPass::Seal, false) => {
+                    let (place, rows) = (
+                        (restore.node.clone(), restore.volume.clone()),
+                        self.snapshot_of(restore).records,
+                    );
+                    self.simulated
+                        .disks
+                        .sealed
+                        .insert(place, (id.clone(), rows, restore.clone()));
+                }
+                (StagingPass::Swap, true) => self.restore(restore),
+                _ => {}
+            }
+        }
+        StepEvent::Done(StepOutput::default())
+    }
+
+    fn is_replicated(&self, name: &str) -> bool {
+        self.simulated
+            .view
+            .volumes()
+            .any(|volume| volume.spec.name == name)
+    }
+
+    fn snapshot_of(&self, restore: &Restore) -> Snapshot {
+        self.snapshots[restore.snapshot.parse::<usize>().unwrap()]
+    }
+
+    /// The volumes of one step are saved at one moment. Programs write between two steps.
+    fn save_shares(&mut self, shares: &[(NodeId, Save)]) -> Vec<SavedVolume> {
+        disks::step(&mut self.simulated);
+        let step = self.snapshots.len();
+        let (moment, mut saved) = (SnapshotTag::Moment.with(step), Vec::new());
+        for (node, share) in shares {
+            saved.extend(self.save_anonymous(node, share, step));
+            let names = VOLUMES
+                .map(str::to_owned)
+                .into_iter()
+                .filter(|name| !share.done.contains(name));
+            for name in names.filter(|name| share.volumes.is_empty() || share.volumes.contains(name)) {
+                let Some(id) = self.save(node, &name, step) else {
+                    continue;
+                };
+                let incomplete = share.apps.iter().any(|app| app.is_partial);
+                if self.is_mixed() && !incomplete && !share.apps.is_empty() {
+                    self.saved_mixtures.push(id.clone());
+                }
+                self.listing.push(model::Snapshot {
+                    id: id.clone(),
+                    path: format!("{VOLUMES_PATH}{name}"),
+                    host: self
+                        .simulated
+                        .view
+                        .node(node)
+                        .unwrap()
+                        .description
+                        .hostname
+                        .clone(),
+                    tags: vec![moment.clone()],
+                    twin: share.twins.contains(&name),
+                    incomplete,
+                    size: 1,
+                    ..Default::default()
+                });
+                saved.push(SavedVolume {
+                    name,
+                    node: node.clone(),
+                    snapshot: (!incomplete).then_some(id),
+                    bytes: 1,
+                    mounted: None,
+                });
+            }
+        }
+        saved
+    }
+
+    fn save_anonymous(&mut self, node: &NodeId, share: &Save, step: usize) -> Vec<SavedVolume> {
+        let mut volumes = self.anonymous.clone();
+        volumes.retain(|volume| {
+            let user = volume.mounted.clone().unwrap().member;
+            let is_wanted = |app: &SavedApp| {
+                (app.with_anonymous || !app.volumes.is_empty() && !share.volumes.is_empty())
+                    && app.members.contains_key(user.as_str())
+            };
+            volume.node == *node && !share.done.contains(&volume.name) && share.apps.iter().any(is_wanted)
+        });
+        for volume in &mut volumes {
+            volume.snapshot = Some(format!("{:064}", self.snapshots.len()));
+            self.snapshots.push(Snapshot {
+                records: 1,
+                is_migrated: false,
+                step,
+                moment: self.simulated.disks.acknowledged.values().sum(),
+            });
+        }
+        volumes
+    }
+
+    fn save(&mut self, node: &NodeId, name: &str, step: usize) -> Option<String> {
+        let (view, disks) = (&self.simulated.view, &self.simulated.disks);
+        let is_open = view
+            .volumes()
+            .any(|volume| volume.spec.name == name && volume.writer.as_ref() == Some(node));
+        let records = disks
+            .rows
+            .get(&(node.clone(), name.to_owned()))
+            .copied()
+            .or(is_open.then_some(0))?;
+        self.snapshots.push(Snapshot {
+            records,
+            is_migrated: self.migrated.contains(name),
+            step,
+            moment: disks.acknowledged.values().sum(),
+        });
+        Some(format!("{:064}", self.snapshots.len() - 1))
+    }
+
+    /// The owner has agreed to lose the later records.
+    fn restore(&mut self, restore: &Restore) {
+        let (snapshot, name) = (self.snapshot_of(restore), &restore.volume);
+        if !self.is_replicated(name) {
+            let disks = &mut self.simulated.disks;
+            disks
+                .rows
+                .insert((restore.node.clone(), name.clone()), snapshot.records);
+            disks
+                .acknowledged
+                .entry(name.clone())
+                .and_modify(|records| *records = snapshot.records);
+        }
+        self.note_restored(restore);
+    }
+
+    fn note_restored(&mut self, restore: &Restore) {
+        let (snapshot, name) = (self.snapshot_of(restore), &restore.volume);
+        match snapshot.is_migrated {
+            true => self.migrated.insert(name.clone()),
+            false => self.migrated.remove(name),
+        };
+        self.rewound.insert(name.clone(), snapshot.step);
+        self.restored.push(snapshot);
+    }
+}

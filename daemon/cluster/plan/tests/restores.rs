@@ -1,0 +1,261 @@
+//! An app's restore gives all volumes the data of one moment, or changes nothing.
+
+use crate::owner::home::{Home, SERVICES};
+use crate::simulated::{node_id, spec};
+use jiff::SignedDuration;
+use management::*;
+use model::*;
+use state::Transaction;
+
+/// An app with a backup, whose `rows` are on board 2 and whose `photos` are on board 3. Further jobs take five seconds.
+fn divided_home() -> Home {
+    let mut home = Home::new(1, None);
+    for (volume, to) in [("rows", node_id(2)), ("photos", node_id(3))] {
+        let from = home
+            .simulated
+            .view
+            .local_volume(volume)
+            .unwrap()
+            .chosen
+            .clone()
+            .unwrap();
+        if from != to {
+            let volumes = vec![volume.to_owned()];
+            let spec = Move {
+                volumes,
+                from,
+                to,
+                ..Move::default()
+            };
+            home.carry_out(&OperationSpec::Move(spec)).unwrap();
+        }
+    }
+    home.until_running();
+    home.back_up();
+    home.jobs.seconds = (5, 5);
+    home
+}
+
+fn tasks(home: &Home) -> [Vec<TaskId>; 3] {
+    SERVICES.map(|name| home.running(name).into_iter().map(|task| task.id).collect())
+}
+
+/// Starts the restore, and returns when only board 2 has yet to seal its files.
+fn until_last_seal(home: &mut Home) -> OperationId {
+    let id = home.start(&home.last_restore().unwrap()).unwrap();
+    home.until("the first seal", |home| !home.simulated.disks.sealed.is_empty());
+    id
+}
+
+#[test]
+fn a_restore_that_finds_no_room_stops_nothing() {
+    let home = &mut divided_home();
+    let before = tasks(home);
+    home.unreadable = Some("rows");
+    assert!(
+        home.carry_out(&home.last_restore().unwrap())
+            .unwrap_err()
+            .contains("no room")
+    );
+    assert_eq!((tasks(home), home.restored.len()), (before, 0));
+    assert_eq!(home.status().app.unfinished_restore, None);
+}
+
+#[test]
+fn the_app_runs_while_its_files_are_fetched() {
+    let home = &mut divided_home();
+    let before = tasks(home);
+    let id = home.start(&home.last_restore().unwrap()).unwrap();
+    let mut fetches = 0;
+    while matches!(
+        home.operation(&id).status.phase,
+        Phase::Pending | Phase::Measuring | Phase::Copying
+    ) {
+        assert_eq!(tasks(home), before);
+        fetches += usize::from(home.operation(&id).status.phase == Phase::Copying);
+        home.pass(1);
+    }
+    assert!(fetches > 0);
+    home.follow(&id).unwrap();
+    home.check_one_moment();
+}
+
+#[test]
+fn a_failure_on_the_last_board_leaves_all_volumes_as_they_were() {
+    let home = &mut divided_home();
+    let id = until_last_seal(home);
+    home.unreadable = Some("rows");
+    home.follow(&id).unwrap_err();
+    home.until_running();
+    assert!(home.restored.is_empty() && home.simulated.disks.sealed.is_empty());
+}
+
+#[test]
+fn after_the_commit_the_app_waits_for_the_last_swap_however_long_that_takes() {
+    let home = &mut divided_home();
+    let id = until_last_seal(home);
+    home.simulated.disks.stalled_swap = Some(node_id(3));
+    home.until("the first swap", |home| !home.restored.is_empty());
+    home.cancel(&id).unwrap_err();
+    home.simulated.board_is(3, NodeState::Down);
+    home.pass(30);
+    assert_eq!(home.operation(&id).status.state, OperationState::Finishing);
+    home.simulated.pass(SignedDuration::from_mins(11));
+    assert_eq!(home.operation(&id).status.state, OperationState::Incomplete);
+    assert!(!home.uses_data() && home.is_told("restore-unfinished"));
+
+    home.simulated.disks.stalled_swap = None;
+    home.simulated.board_is(3, NodeState::Ready);
+    home.until_running();
+    home.check_one_moment();
+    assert_eq!(home.operation(&id).status.state, OperationState::Done);
+}
+
+#[test]
+fn a_swap_that_fails_is_retried_also_after_the_operations_end() {
+    for (seconds, state) in [(20, OperationState::Finishing), (300, OperationState::Incomplete)] {
+        let home = &mut divided_home();
+        home.simulated.disks.refuses_swaps = true;
+        let id = until_last_seal(home);
+        home.pass(seconds);
+        assert_eq!(
+            (home.operation(&id).status.state, home.uses_data()),
+            (state, false)
+        );
+        home.simulated.disks.refuses_swaps = false;
+        home.until_running();
+        home.check_one_moment();
+        home.follow(&id).unwrap();
+    }
+}
+
+#[test]
+fn every_way_back_runs_the_migration_again() {
+    type Way = fn(&mut Home) -> OperationSpec;
+    let ways: [Way; 2] = [
+        |home| home.last_restore().unwrap(),
+        |home| {
+            home.simulated.board_is(2, NodeState::Down);
+            home.pass(30);
+            home.recovery(1)
+        },
+    ];
+    for way in ways {
+        let home = &mut divided_home();
+        let job = [
+            "stack=shop",
+            "job=1/1",
+            "image=done:5",
+            "label:bramble.depends_on=db",
+        ];
+        spec::create(&mut home.simulated, "shop_migration", &job);
+        let server = [
+            "stack=shop",
+            "replicas=1",
+            "image=ok",
+            "label:bramble.depends_on=migration",
+        ];
+        spec::create(&mut home.simulated, "shop_server", &server);
+        home.until("the server", |home| !home.running("shop_server").is_empty());
+        let old = home.running("shop_server")[0].id.clone();
+        let spec = way(home);
+        home.start(&spec).unwrap();
+        home.until("the migration", |home| !home.running("shop_migration").is_empty());
+        assert!(!home.restored.is_empty() && home.running("shop_server").iter().all(|task| task.id == old));
+        home.until("a new server", |home| {
+            home.running("shop_server").iter().any(|task| task.id != old)
+        });
+    }
+}
+
+#[test]
+fn a_service_gets_its_anonymous_volume_back_under_a_name() {
+    let home = &mut divided_home();
+    let Some(OperationSpec::RestoreApp(mut restore)) = home.last_restore() else {
+        panic!("the app has no backup");
+    };
+    let point = MountPoint::parse("shop_mail=/var/mail").unwrap();
+    restore.volumes.push(point.volume_name());
+    restore.snapshots.push(AppSnapshot {
+        volume: point.volume_name(),
+        source: Some("a".repeat(64)),
+        mounted: Some(point),
+        ..restore.snapshots[0].clone()
+    });
+    home.carry_out(&OperationSpec::RestoreApp(restore)).unwrap();
+    home.until_running();
+    assert!(
+        home.running("shop_mail")[0]
+            .spec
+            .mounts_volume("shop_mail-var-mail")
+    );
+    assert_eq!(home.boards()[1], 3);
+}
+
+#[test]
+fn the_restore_after_a_failed_update_has_the_anonymous_volumes_too() {
+    let home = &mut Home::new(1, Some(2));
+    crate::rehearsals::give_anonymous(home, "shop_mail", "a", 100);
+    home.bad_release = Some(2);
+    let update = home.publish(&["web"]);
+    home.carry_out(&update).unwrap_err();
+    home.until_running();
+    home.carry_out(&home.offered_restore()).unwrap();
+    home.until_running();
+    assert!(home.running("shop_mail")[0].spec.mounts_volume("shop_mail-spool"));
+}
+
+#[test]
+fn an_app_continues_from_the_second_place_if_the_first_was_on_the_lost_board() {
+    let home = &mut Home::new(1, Some(2));
+    let mut first = Secret::clone(home.simulated.view.secrets().next().unwrap());
+    let mut second = Secret {
+        id: "second".into(),
+        ..first.clone()
+    };
+    BackupPlace::Second.secret().clone_into(&mut second.spec.name);
+    let labels = |location: &str, id: &str| {
+        let pairs = [
+            (settings::backup::REPOSITORY.label, location),
+            (settings::backup::ID.label, id),
+        ];
+        Some(
+            pairs
+                .map(|(label, value)| (label.to_owned(), value.to_owned()))
+                .into(),
+        )
+    };
+    first.spec.labels = labels("board-2:/mnt/usb", "1");
+    second.spec.labels = labels("s3:https://nas/home", "2");
+    home.simulated
+        .commit(Transaction::new().update(first).create(second));
+    home.back_up();
+    home.simulated.board_is(2, NodeState::Down);
+    home.pass(30);
+    assert!(
+        home.start(&home.recovery(1))
+            .unwrap_err()
+            .contains("plug their disk into another board")
+    );
+
+    home.simulated.board_is(2, NodeState::Ready);
+    home.until_running();
+    let place = BackupPlace::Second;
+    home.carry_out(&OperationSpec::Backup(Backup {
+        place,
+        ..Backup::default()
+    }))
+    .unwrap();
+    home.simulated.board_is(2, NodeState::Down);
+    home.pass(30);
+    home.carry_out(&home.recovery(1)).unwrap();
+    let parts = home
+        .simulated
+        .view
+        .operations()
+        .filter(|one| one.parent.is_some());
+    assert_eq!(
+        Vec::from_iter(parts.map(|part| part.spec.backup_place())),
+        [place; 2]
+    );
+}
