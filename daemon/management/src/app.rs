@@ -33,7 +33,7 @@ pub struct App {
     pub board: Option<String>,
     /// The outcome of its rehearsals.
     pub rehearsals: Option<crate::Rehearsals>,
-    /// A restore that has not reached its commit, with its snapshots. The volumes may be of two moments: no task that mounts them starts, and no backup of
+    /// A restore that has yet to put some volumes in place, with its snapshots. The volumes may be of two moments: no task that mounts them starts, and no backup of
     /// them is complete. The API shows the restore only once it has ended.
     pub unfinished_restore: Option<crate::RestoreApp>,
     /// The last backups of its anonymous volumes, which have no objects of their own.

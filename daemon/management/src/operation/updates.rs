@@ -21,7 +21,7 @@ pub struct UpdateApp {
     pub is_of_whole_app: bool,
 }
 
-/// The return to the data from before a failed update.
+/// The return of an app to the data of a chosen backup, or from before a failed update.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]

@@ -224,7 +224,7 @@ pub const SECOND_TIER: [&Part; 36] = [
     &Part {
         name: "e2e-backups",
         covers: "Backups of busy apps at one moment, rehearsals, servers and second places, crashes during backups, operations that take turns, the day after a fire",
-        minutes: 10,
+        minutes: 18,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/cli/src/backup",
@@ -247,7 +247,7 @@ pub const SECOND_TIER: [&Part; 36] = [
     &Part {
         name: "e2e-restores",
         covers: "Restores with a power cut at each step, anonymous volumes, folders that are put back, the loss of the board with the backups",
-        minutes: 6,
+        minutes: 4,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/workflows/src/backup",
