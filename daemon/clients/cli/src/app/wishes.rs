@@ -68,7 +68,7 @@ pub enum Command {
         app: String,
         /// The board that gets the lost volumes.
         board: String,
-        /// Use the second place of backups [default: only if the first is lost too, or lacks a backup].
+        /// Use the second place of backups, even if the first has the backups.
         #[arg(long)]
         second: bool,
         /// Do not ask for confirmation.
@@ -205,15 +205,15 @@ async fn recover(
         newer => newer?,
     };
     if let Some(offer) = offer.filter(|offer| !offer.backups.is_empty()) {
-        println!("The backups are from the {}.", offer.place.title());
-        let loss = status.recovery_loss(offer, &|time| time.strftime("%Y-%m-%d %H:%M UTC").to_string());
-        let newer = spec.passed_over.iter().map(passed_over::notice);
-        loss.into_iter().chain(newer).for_each(|line| println!("{line}"));
-        if !is_confirmed {
-            let boards = status.lost_boards.join(" and ");
-            confirm(&format!(
-                "If {boards} can be repaired, wait for that instead. Continue?"
-            ))?;
+        let mut lines = vec![format!("The backups are from the {}.", offer.place.title())];
+        lines.extend(status.recovery_loss(offer, &|time| time.strftime("%Y-%m-%d %H:%M UTC").to_string()));
+        lines.extend(spec.passed_over.iter().map(passed_over::notice));
+        let (loss, boards) = (lines.join("\n"), status.lost_boards.join(" and "));
+        match is_confirmed {
+            true => println!("{loss}"),
+            false => confirm(&format!(
+                "{loss}\nIf {boards} can be repaired, wait for that instead. Continue?"
+            ))?,
         }
     }
     run_operation(api, &OperationSpec::RecoverApp(spec)).await?;

@@ -39,12 +39,12 @@ pub struct Restore {
     /// Volume to skip, for example because no board has room for it. Can be repeated.
     #[arg(long, value_name = "VOLUME", requires = "cluster")]
     without: Vec<String>,
-    /// Replace the apps and settings of a cluster that was restored before, instead of bringing back only what is missing.
+    /// Also replace the apps and settings of a cluster that was restored before.
     #[arg(long, requires = "cluster")]
     start_over: bool,
     #[command(flatten)]
     s3: S3Options,
-    /// Restore from the second place of backups [default: only if the first is away or lacks the backup].
+    /// Restore from the second place of backups, even if the first has the backup.
     #[arg(long, conflicts_with = "cluster", requires = "from-backup")]
     second: bool,
     /// Backup to restore, by ID or ID prefix [default: the last complete backup].
