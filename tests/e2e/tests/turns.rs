@@ -129,9 +129,12 @@ fn cancelled_restore_changes_nothing(project: &Project<'_>, site: &Site<'_>) -> 
         in_web(project, "test -e /tmp/undisturbed && cat /data/note")?,
         "later"
     );
-    command(board, "restore --app shop --yes").ok()?;
+    command(board, "backup shop").ok()?;
+    let refusal = command(board, "restore --app shop --yes").fails()?;
+    let (_, advice) = refusal.split_once("Add --snapshot ").context(refusal.clone())?;
+    command(board, &format!("restore --app shop --yes --snapshot {advice:.8}")).ok()?;
     assert_eq!(in_web(project, "cat /data/note")?, "saved");
-    Ok(())
+    command(board, "backup shop").ok().map(drop)
 }
 
 fn restore_waits_for_its_board(site: &Site<'_>, manager: &Board, worker: &Board) -> Result<()> {

@@ -130,6 +130,24 @@ fn a_swap_that_fails_is_retried_also_after_the_operations_end() {
 }
 
 #[test]
+fn the_only_volume_of_an_app_is_swapped_before_its_task_may_start() {
+    let home = &mut divided_home();
+    let Some(OperationSpec::RestoreApp(mut restore)) = home.last_restore() else {
+        panic!("the app has no backup");
+    };
+    restore.volumes.truncate(1);
+    restore.snapshots.truncate(1);
+    home.simulated.disks.stalled_swap = Some(node_id(3));
+    let id = home.start(&OperationSpec::RestoreApp(restore)).unwrap();
+    home.until("the commit", |home| {
+        home.operation(&id).status.state.is_committed()
+    });
+    home.pass(10);
+    let tasks = home.simulated.tasks(&"shop_web".into());
+    assert!(tasks.iter().all(|task| task.desired_state != TaskState::Running));
+}
+
+#[test]
 fn every_way_back_runs_the_migration_again() {
     type Way = fn(&mut Home) -> OperationSpec;
     let ways: [Way; 2] = [

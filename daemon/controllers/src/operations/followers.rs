@@ -117,6 +117,17 @@ impl Backend {
         let journal = volumes.journals().remove(id);
         let names = journal.iter().flat_map(|journal| journal.volumes.clone());
         let names: Vec<String> = names.collect();
+        let is_restore = matches!(
+            &journal,
+            Some(Journal {
+                side: Side::Restoring { .. },
+                ..
+            })
+        );
+        if committed && is_restore {
+            // A container that was prepared before the seal may have started since, and would keep the old files in use for ever.
+            self.hold_users(held, &names).await?;
+        }
         let again = match journal {
             // Before this board knows the replicated volume, a container would get an empty local one.
             Some(Journal {

@@ -11,6 +11,7 @@ pub mod repository;
 pub mod restore;
 pub mod restore_app;
 pub mod schedule;
+mod second_attempt;
 mod settings;
 pub mod sheet;
 pub mod snapshots;

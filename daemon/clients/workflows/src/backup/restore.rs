@@ -2,7 +2,7 @@
 
 use super::places::{self, Found};
 use super::snapshots::Listing;
-use super::{Snapshot, choice, passed_over};
+use super::{Snapshot, choice, passed_over, second_attempt};
 use crate::volume;
 use anyhow::{Context as _, bail, ensure};
 use client::ApiClient;
@@ -80,6 +80,9 @@ pub async fn find(api_client: &ApiClient, wanted: &Wanted<'_>) -> anyhow::Result
     };
     let found = Box::pin(places::search(api_client, wanted.place, pick)).await?;
     let (backup, defects) = found.backup;
+    if wanted.replace && wanted.snapshot.is_none() {
+        second_attempt::check(api_client, &backup.snapshot).await?;
+    }
     Ok(Found {
         settings: found.settings,
         backup,

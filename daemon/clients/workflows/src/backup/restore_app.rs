@@ -1,7 +1,7 @@
 //! Plans the restore of an app: which moment, at which place, and into which volumes.
 
 use super::moment::{self, Moment};
-use super::{Snapshot, passed_over, places};
+use super::{Snapshot, passed_over, places, second_attempt};
 use anyhow::{Context as _, ensure};
 use client::ApiClient;
 use management::{AppStatus, RestoreApp, api};
@@ -62,6 +62,9 @@ pub async fn plan(
         moment::choose(listing, name, &volumes, snapshot)
     });
     let found = Box::pin(found).await?;
+    if let Some(last) = found.backup.snapshots.first().filter(|_| snapshot.is_none()) {
+        second_attempt::check(api_client, last).await?;
+    }
     let mut planned = Box::pin(assign(api_client, app, service, &found.backup)).await?;
     planned.spec.place = found.settings.place;
     planned.notices.extend(found.notices);

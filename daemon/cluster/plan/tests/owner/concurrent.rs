@@ -16,6 +16,8 @@ use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 
 const ACTIONS_PER_SEED: usize = 20;
+/// Seeds that have found a bug. 357: a volume fails over during a backup, which saves the rest of its app alone.
+const REGRESSIONS: [u64; 1] = [357];
 
 /// An action's name, its weight, and the action.
 type Choice = (&'static str, u32, fn(&mut Owner));
@@ -58,7 +60,7 @@ struct Owner {
 #[test]
 #[ignore = "long simulation"]
 fn an_owner_does_several_things_at_once() {
-    for seed in super::seeds(16) {
+    for seed in super::seeds(16).chain(REGRESSIONS) {
         let is_pinned = seed % 2 == 0;
         let mut owner = Owner {
             home: Home::new(seed, is_pinned.then_some(2)),
@@ -181,7 +183,9 @@ impl Owner {
         let (home, view) = (&self.home, &self.home.simulated.view);
         assert!(
             !(home.is_mixed() && home.uses_data()),
-            "the app runs on volumes of two moments"
+            "the app runs on volumes of two moments, after {:?} and {:#?}",
+            home.restored,
+            home.last_reasons()
         );
         assert!(
             home.saved_mixtures.is_empty(),

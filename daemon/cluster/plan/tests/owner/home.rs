@@ -196,18 +196,17 @@ impl Home {
             }
             self.tick();
         }
-        let reasons: Vec<String> = self
-            .simulated
-            .reasons
-            .iter()
-            .rev()
-            .take(20)
-            .map(|(_, reason)| reason.to_string())
-            .collect();
         panic!(
-            "waited in vain for {what}: {:#?}\n{reasons:#?}",
-            self.conditions()
+            "waited in vain for {what}: {:#?}\n{:#?}",
+            self.conditions(),
+            self.last_reasons()
         );
+    }
+
+    /// The planner's last decisions, the newest first.
+    pub fn last_reasons(&self) -> Vec<String> {
+        let last = self.simulated.reasons.iter().rev().take(60);
+        last.map(|(_, reason)| reason.to_string()).collect()
     }
 
     /// Waits until all services run, and neither an operation nor an update is under way.

@@ -272,6 +272,9 @@ fn record_volumes(
             .iter()
             .filter(|app| is_its_app(app))
             .flat_map(|app| &app.volumes);
+        let is_apart = siblings
+            .clone()
+            .any(|sibling| has_left_step(draft, sibling, step));
         if let Some(app) = unfinished_restores::app_of(draft, name) {
             let failure = format!(
                 "the volumes of {app} may be of two moments: repeat its restore (bramble restore --app {app})"
@@ -279,11 +282,22 @@ fn record_volumes(
             if !status.failures.contains(&failure) {
                 status.failures.push(failure);
             }
-        } else if spec.volumes.is_empty() || siblings.all(|sibling| spec.volumes.contains(sibling)) {
+        } else if !is_apart
+            && (spec.volumes.is_empty() || siblings.all(|sibling| spec.volumes.contains(sibling)))
+        {
             records::record(draft, spec.place, &saved);
         }
         status.attempted.insert(saved.name);
     }
+}
+
+/// True of a replicated volume that has failed over to a board outside a step, which has therefore saved the rest of the app without it.
+fn has_left_step(draft: &Draft<'_>, name: &str, step: &Step) -> bool {
+    let writer = draft
+        .volume_named(name)
+        .and_then(|volume| draft.node(volume.writer.as_ref()?));
+    draft.manager_before(Format::Apps).is_none()
+        && writer.is_some_and(|node| is_trusted(draft, node) && !step.boards().contains(&node.id))
 }
 
 /// The board that has a volume's data.

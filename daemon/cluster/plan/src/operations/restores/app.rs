@@ -188,7 +188,7 @@ fn replace_next(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Restore
             staged: false,
         },
     };
-    swap::mark_unfinished(draft, spec);
+    swap::mark_if_at_risk(draft, spec);
     Ok(Next::Phase(
         Phase::Restoring,
         Some(Step::on(&node, Action::Backup(step))),
@@ -221,7 +221,7 @@ pub(in crate::operations) fn undo(
 fn keep_stopped(draft: &mut Draft<'_>, spec: &RestoreApp) -> Option<String> {
     let name = swap::app_at_risk(draft, spec)?;
     // A leader of 04db3721 may have issued the steps.
-    swap::mark_unfinished(draft, spec);
+    swap::mark_if_at_risk(draft, spec);
     let mut app = draft.app(&name);
     let advice =
         format!("{name} is stopped, as only some of its volumes may have been restored. Repeat the restore");

@@ -18,23 +18,28 @@ const PATIENT_RETRIES: u32 = 5;
 /// About a day's worth.
 const MAX_RETRIES: u32 = 150;
 
-/// The app whose programs would run on data of two moments if they started before the restore's end.
+/// The app whose programs would run on data of two moments if the restore ended between two steps.
 pub(super) fn app_at_risk(draft: &Draft<'_>, spec: &RestoreApp) -> Option<String> {
-    let has_anonymous = |all: Vec<AppSnapshot>| all.iter().any(|one| one.mounted.is_some());
-    let is_at_risk = spec.volumes.len() > 1 || offered(draft, spec).is_ok_and(has_anonymous);
-    let service = draft.service(&spec.service).filter(|_| is_at_risk)?;
+    let service = draft.service(&spec.service).filter(|_| spec.volumes.len() > 1)?;
     Some(service.app().to_owned())
 }
 
-pub(super) fn mark_unfinished(draft: &mut Draft<'_>, spec: &RestoreApp) {
-    if let (Some(app), Ok(snapshots)) = (app_at_risk(draft, spec), offered(draft, spec))
+/// Marks the app before a step that replaces a volume at once.
+pub(super) fn mark_if_at_risk(draft: &mut Draft<'_>, spec: &RestoreApp) {
+    if app_at_risk(draft, spec).is_some() {
+        mark(draft, spec);
+    }
+}
+
+fn mark(draft: &mut Draft<'_>, spec: &RestoreApp) {
+    if let (Some(service), Ok(snapshots)) = (draft.service(&spec.service).cloned(), offered(draft, spec))
         && check_managers(draft, Format::Claims).is_ok()
     {
         let restore = RestoreApp {
             snapshots,
             ..spec.clone()
         };
-        unfinished_restores::mark(draft, &app, restore);
+        unfinished_restores::mark(draft, service.app(), restore);
     }
 }
 
@@ -69,7 +74,8 @@ pub(super) fn commit(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Re
     boards.sort_by_key(|node| !first.contains(node));
     match progress.snapshots.is_empty() {
         true => complete(draft, operation, spec),
-        false => mark_unfinished(draft, spec),
+        // Also for a single volume: a task that its board has prepared already would start on the old files.
+        false => mark(draft, spec),
     }
     let settle = |node: &NodeId| Step::on(node, Action::Settle { committed: true });
     Next::Finish(boards.iter().map(settle).collect())

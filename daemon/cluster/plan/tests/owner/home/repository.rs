@@ -63,8 +63,10 @@ impl Home {
         if volumes.iter().any(|one| self.unreadable == Some(&one.volume)) {
             return StepEvent::Failed("no room".to_owned());
         }
+        let users = ["shop_db", "shop_web"].map(|name| self.running(name)).concat();
+        let is_used = |restore: &Restore| users.iter().any(|task| task.spec.mounts_volume(&restore.volume));
         assert!(
-            *pass < StagingPass::Seal || !self.uses_data(),
+            *pass < StagingPass::Seal || !volumes.iter().any(is_used),
             "files are sealed while the app runs"
         );
         for restore in volumes {
