@@ -16,8 +16,8 @@ use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 
 const ACTIONS_PER_SEED: usize = 20;
-/// Seeds that have found a bug. 357: a volume fails over during a backup, which saves the rest of its app alone.
-const REGRESSIONS: [u64; 1] = [357];
+/// Seeds that have found a bug: a volume fails over (357) or moves (836) during a backup, which saves the rest of its app alone.
+const REGRESSIONS: [u64; 2] = [357, 836];
 
 /// An action's name, its weight, and the action.
 type Choice = (&'static str, u32, fn(&mut Owner));

@@ -245,6 +245,7 @@ fn record_volumes(
     let shares = steps::shares(step);
     let status = operation.status.backup.get_or_insert_default();
     let all_apps = apps::all_groups(draft).concat();
+    let reported = Vec::from_iter(volumes.iter().map(|saved| saved.name.clone()));
     for saved in volumes {
         let Some((_, share)) = shares.iter().find(|(node, _)| **node == saved.node) else {
             continue;
@@ -272,9 +273,10 @@ fn record_volumes(
             .iter()
             .filter(|app| is_its_app(app))
             .flat_map(|app| &app.volumes);
+        // A replicated volume that fails over or moves during a step is saved by none of its boards.
         let is_apart = siblings
             .clone()
-            .any(|sibling| has_left_step(draft, sibling, step));
+            .any(|sibling| !reported.contains(sibling) && should_be_open(draft, sibling));
         if let Some(app) = unfinished_restores::app_of(draft, name) {
             let failure = format!(
                 "the volumes of {app} may be of two moments: repeat its restore (bramble restore --app {app})"
@@ -291,13 +293,14 @@ fn record_volumes(
     }
 }
 
-/// True of a replicated volume that has failed over to a board outside a step, which has therefore saved the rest of the app without it.
-fn has_left_step(draft: &Draft<'_>, name: &str, step: &Step) -> bool {
-    let writer = draft
-        .volume_named(name)
-        .and_then(|volume| draft.node(volume.writer.as_ref()?));
-    draft.manager_before(Format::Apps).is_none()
-        && writer.is_some_and(|node| is_trusted(draft, node) && !step.boards().contains(&node.id))
+/// True of a replicated volume that the step for its app is expected to save.
+fn should_be_open(draft: &Draft<'_>, name: &str) -> bool {
+    draft.volume_named(name).is_some_and(|volume| {
+        let writer = volume.writer.as_ref().and_then(|node| draft.node(node));
+        draft.manager_before(Format::Apps).is_none()
+            && !super::lost_volumes::is_lost(draft, volume)
+            && writer.is_none_or(|node| is_trusted(draft, node))
+    })
 }
 
 /// The board that has a volume's data.
