@@ -13,6 +13,10 @@ pub const APP_LABEL: &str = "com.bramble.app";
 pub const APP_VERSION_LABEL: &str = "com.bramble.app.version";
 /// The label of a version's config, with the name of its ready app.
 pub const APP_ORIGIN_LABEL: &str = "com.bramble.app.origin";
+/// The label of a version's config, with the name of the user who deployed it. Only the leader sets it.
+pub const APP_AUTHOR_LABEL: &str = "com.bramble.app.author";
+/// The label of a version's config, with that user's role. Only the leader sets it.
+pub const APP_ROLE_LABEL: &str = "com.bramble.app.role";
 
 /// An app.
 #[skip_serializing_none]
@@ -39,6 +43,39 @@ pub struct App {
     /// The last backups of its anonymous volumes, which have no objects of their own.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub anonymous_backups: Vec<AnonymousBackup>,
+    /// The images that its data belongs to, with their digests. They are kept when the services are removed, as the volumes are.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<AppImage>,
+    /// The outcomes of its stored versions. A version that is still starting has none, nor has a replaced version of an earlier release.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub outcomes: Vec<VersionOutcome>,
+}
+
+/// An image of an app.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppImage {
+    /// Its name, tag and digest, as in a service's spec.
+    pub image: String,
+    /// The platforms that it runs on.
+    pub platforms: Option<Vec<model::Platform>>,
+    /// The volumes and folders that it has written to.
+    pub data: Vec<String>,
+}
+
+/// Whether a version of an app has run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct VersionOutcome {
+    /// The version's number.
+    pub number: u32,
+    /// True if all its services have run; false if it has failed.
+    pub has_run: bool,
+    /// True if an update has undone the version, so that the services are those of an earlier version.
+    pub is_undone: bool,
 }
 
 /// The last complete backups of an anonymous volume.

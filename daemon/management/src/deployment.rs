@@ -20,6 +20,13 @@ pub struct Deployment {
     pub removed: Vec<ServiceRevision>,
     /// New and changed services. They refer to secrets and configs by name.
     pub services: Vec<DeployedService>,
+    /// The number of the stored version that the client has started from, as in a rollback or an edit on the page.
+    pub based_on: Option<u32>,
+    /// The [keys](crate::Consequence::key) of the questions that the user has agreed to. Absent from clients of earlier releases, which
+    /// ask their own questions.
+    pub agreed: Option<Vec<String>>,
+    /// True if new images may meet the app's data without a backup.
+    pub skips_backup: bool,
 }
 
 /// A service as a plan has seen it.
@@ -52,8 +59,10 @@ pub struct DeployedService {
 pub struct DeploymentReview {
     /// The reason why the deployment would be refused.
     pub refusal: Option<DeploymentRemark>,
-    /// The services that newly get access to their board, each with the setting that gives it.
+    /// For clients of earlier releases: the services that newly get access to their board, each with the setting that gives it.
     pub board_access: Vec<DeploymentRemark>,
+    /// The consequences. Absent from a leader of an earlier release.
+    pub consequences: Option<Vec<crate::Consequence>>,
 }
 
 /// A part of a [`DeploymentReview`].

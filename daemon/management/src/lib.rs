@@ -13,12 +13,14 @@ pub mod backup_groups;
 mod deployment;
 mod operation;
 mod recovery_offer;
+mod review;
 pub mod rollout;
 
 pub use app::*;
 pub use deployment::*;
 pub use operation::*;
 pub use recovery_offer::RecoveryOffer;
+pub use review::{Consequence, ConsequenceKind, Verdict};
 
 /// Compiles the JSON code of operations once, as [`model::json`] does for the other objects.
 #[doc(hidden)]
