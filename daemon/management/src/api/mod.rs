@@ -10,8 +10,8 @@ mod openapi;
 pub use call::{Call, Route};
 
 use crate::{
-    AppStatus, BundleManifest, Deployment, DeploymentReview, ImageUpdateStatus, Operation, OperationSpec,
-    RestoreClusterPlan, RestoreClusterRequest,
+    AppStatus, BundleManifest, DeployedService, Deployment, DeploymentReview, ImageUpdateStatus, Operation,
+    OperationSpec, RestoreClusterPlan, RestoreClusterRequest,
 };
 use call::routes;
 use model::alert::{AlertOptions, AlertPing, AlertStatus, AlertTarget, TestResult};
@@ -95,6 +95,8 @@ routes! {
     Admin PUT "/bramble/applications/{name}/unprotect" unprotect_app(name) -> ();
     /// Reviews a version of an app, and changes nothing.
     Deploy PUT "/bramble/deployments/check" check_deployment() with (Deployment) -> DeploymentReview;
+    /// Reviews a new or changed service as Docker's routes would take it, and changes nothing.
+    Deploy PUT "/bramble/deployments/check-service" review_service() with (DeployedService) -> DeploymentReview;
     /// Commits a version of an app in one transaction.
     Deploy POST "/bramble/deployments/create" deploy() with (Deployment) -> ();
     /// The services that follow their images' tags.
