@@ -125,7 +125,7 @@ impl Backend {
             })
         );
         if committed && is_restore {
-            // A container that was prepared before the seal may have started since, and would keep the old files in use for ever.
+            // A container that was starting during the seal may run by now, and would keep the old files in use for ever.
             self.hold_users(held, &names).await?;
         }
         let again = match journal {

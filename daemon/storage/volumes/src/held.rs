@@ -86,10 +86,24 @@ impl Volumes {
 
     /// Waits until no name of a container's volumes is held. A task that gave up could get an empty volume on another board.
     pub async fn wait_while_held(&self, container: &ContainerSpec) {
+        self.wait_while(container, |held, name| held.reason(name).is_some())
+            .await;
+    }
+
+    /// The same for restores only, before a prepared container starts. Sealed files are hard links to the volume's files, so the
+    /// container would write into the restored data.
+    pub async fn wait_while_restored(&self, container: &ContainerSpec) {
+        self.wait_while(container, |held, name| {
+            matches!(held.side(name), Some(Side::Restoring { .. }))
+        })
+        .await;
+    }
+
+    async fn wait_while(&self, container: &ContainerSpec, is_held: fn(&HeldNames, &str) -> bool) {
         let are_free = |held: &HeldNames| {
             let mounts = container.mounts.iter().flatten();
-            let mut names = mounts.filter_map(|mount| mount.source.as_ref());
-            names.all(|name| held.reason(name).is_none())
+            let mut names = mounts.filter_map(|mount| mount.source.as_deref());
+            !names.any(|name| is_held(held, name))
         };
         let mut held = self.shared.held.subscribe();
         // It can't close: the sender is ours.

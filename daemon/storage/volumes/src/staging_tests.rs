@@ -255,3 +255,22 @@ fn a_replicated_volume_is_swapped_once_in_its_own_file_system() {
         "restored"
     );
 }
+
+#[tokio::test]
+async fn a_prepared_container_starts_only_after_the_swap() {
+    let board = Board::new();
+    board.seal();
+    let volumes = board.start();
+    let mount = model::Mount {
+        source: Some("db".to_owned()),
+        ..model::Mount::default()
+    };
+    let container = model::ContainerSpec {
+        mounts: Some(vec![mount]),
+        ..model::ContainerSpec::default()
+    };
+    let start = || tokio::time::timeout(std::time::Duration::ZERO, volumes.wait_while_restored(&container));
+    assert!(start().await.is_err());
+    volumes.settle(&id(), true).unwrap();
+    assert!(start().await.is_ok());
+}

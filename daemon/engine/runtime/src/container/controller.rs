@@ -89,6 +89,9 @@ impl Controller for Container {
         if let Some(ended) = self.exit_status().await? {
             return result(&ended);
         }
+        if let Some(container) = &self.task.spec.container_spec {
+            Box::pin(self.engine.volumes.wait_while_restored(container)).await;
+        }
         self.run().await?;
         self.wait_healthy().await
     }
