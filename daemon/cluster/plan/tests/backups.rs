@@ -4,7 +4,7 @@ use crate::simulated::{SimulatedCluster, node_id, spec};
 use bramble_plan::{StepReport, check_operation};
 use jiff::SignedDuration;
 use management::*;
-use model::settings::backup::{DAMAGED, FAILED, FOREIGN, ID, KEEP, SCHEDULE, UNFINISHED};
+use model::settings::backup::{DAMAGED, FAILED, FOREIGN, HELD, ID, KEEP, SCHEDULE, UNFINISHED};
 use model::*;
 use state::Transaction;
 
@@ -277,6 +277,35 @@ fn a_restore_makes_its_files_the_volume_only_at_its_commit() {
     let volume = volume(&simulated);
     assert_eq!(volume.primary().unwrap().node, node_id(1));
     assert!(volume.copy_on(&node_id(2)).unwrap().is_superseded);
+}
+
+#[test]
+fn a_held_snapshot_is_released_only_if_all_its_files_came_back() {
+    let newer = AppSnapshot {
+        volume: "db".to_owned(),
+        snapshot: "a".repeat(64),
+        ..AppSnapshot::default()
+    };
+    let mut held = HeldSnapshots::default();
+    held.add(&[newer], "");
+    for lost in [Some("a.jpg"), None] {
+        let mut simulated = cluster(&[(HELD.label, held.to_string().as_str())]);
+        let restore = Restore {
+            snapshot: "a".repeat(64),
+            source: "db".to_owned(),
+            volume: "db-newer".to_owned(),
+            node: node_id(1),
+            ..Restore::default()
+        };
+        start(&mut simulated, OperationSpec::Restore(restore)).unwrap();
+        perform(&mut simulated, |_| {
+            Ok(BackupOutput {
+                failures: Vec::from_iter(lost.map(str::to_owned)),
+                ..BackupOutput::default()
+            })
+        });
+        assert_eq!(label(&simulated, HELD.label).is_some(), lost.is_some());
+    }
 }
 
 #[test]

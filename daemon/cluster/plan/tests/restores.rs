@@ -112,6 +112,25 @@ fn after_the_commit_the_app_waits_for_the_last_swap_however_long_that_takes() {
 }
 
 #[test]
+fn a_volume_that_leaves_its_board_before_the_swap_is_not_taken_for_restored() {
+    let home = &mut divided_home();
+    let id = until_last_seal(home);
+    home.simulated.disks.stalled_swap = Some(node_id(3));
+    home.until("the first swap", |home| !home.restored.is_empty());
+
+    let (simulated, at) = (&mut home.simulated, |board| (node_id(board), "photos".to_owned()));
+    let rows = simulated.disks.rows.remove(&at(3)).unwrap();
+    simulated.disks.rows.insert(at(1), rows);
+    simulated.disks.sealed.clear();
+    let mut photos = LocalVolume::clone(simulated.view.local_volume("photos").unwrap());
+    photos.make_primary((&node_id(1), "board-1"), simulated.now);
+    simulated.commit(Transaction::new().update(photos));
+    simulated.disks.stalled_swap = None;
+    assert!(home.follow(&id).unwrap_err().contains("photos left board-3"));
+    assert!(!home.uses_data() && home.is_told("restore-unfinished"));
+}
+
+#[test]
 fn a_swap_that_fails_is_retried_also_after_the_operations_end() {
     for (seconds, state) in [(20, OperationState::Finishing), (300, OperationState::Incomplete)] {
         let home = &mut divided_home();
@@ -186,9 +205,8 @@ fn every_way_back_runs_the_migration_again() {
     }
 }
 
-#[test]
-fn a_service_gets_its_anonymous_volume_back_under_a_name() {
-    let home = &mut divided_home();
+/// The last restore, with an anonymous volume that comes back as `shop_mail-var-mail`.
+fn with_anonymous(home: &Home) -> OperationSpec {
     let Some(OperationSpec::RestoreApp(mut restore)) = home.last_restore() else {
         panic!("the app has no backup");
     };
@@ -200,7 +218,23 @@ fn a_service_gets_its_anonymous_volume_back_under_a_name() {
         mounted: Some(point),
         ..restore.snapshots[0].clone()
     });
-    home.carry_out(&OperationSpec::RestoreApp(restore)).unwrap();
+    OperationSpec::RestoreApp(restore)
+}
+
+#[test]
+fn an_anonymous_volume_does_not_replace_the_volume_that_has_its_new_name() {
+    let home = &mut divided_home();
+    let other = ["image=ok", "replicas=1", "mount=shop_mail-var-mail"];
+    spec::create(&mut home.simulated, "other", &other);
+    home.pass(10);
+    let refusal = home.start(&with_anonymous(home)).unwrap_err();
+    assert!(refusal.contains("a volume of that name exists"), "{refusal}");
+}
+
+#[test]
+fn a_service_gets_its_anonymous_volume_back_under_a_name() {
+    let home = &mut divided_home();
+    home.carry_out(&with_anonymous(home)).unwrap();
     home.until_running();
     assert!(
         home.running("shop_mail")[0]

@@ -32,6 +32,9 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RestoreApp) -> Resu
         check_managers(draft, Format::Apps)?;
     }
     check_managers(draft, Format::Upkeep)?;
+    for snapshot in &snapshots {
+        snapshots::check_name_is_free(draft, snapshot)?;
+    }
     for snapshot in snapshots.iter().filter(|one| !is_replicated(draft, one)) {
         present(draft, &snapshots::home(draft, snapshot))?;
     }

@@ -1,9 +1,9 @@
 //! The snapshots that an app's restore takes, and the boards that get them.
 
 use crate::draft::Draft;
-use crate::operations::{backups, opening, updates};
+use crate::operations::{backups, opening, unfinished_restores, updates};
 use management::{Operation, Restore, RestoreApp};
-use model::{AppSnapshot, LocalCopy, NodeId};
+use model::{AppSnapshot, Contents, LocalCopy, NodeId};
 use std::collections::BTreeSet;
 
 /// The snapshots that the user chose, or else those of the failed update.
@@ -32,6 +32,29 @@ pub(super) fn offered(draft: &Draft<'_>, spec: &RestoreApp) -> Result<Vec<AppSna
     snapshots
         .filter(|snapshots| !snapshots.is_empty())
         .ok_or_else(|| "the service has no such failed update with a backup: see bramble app".to_owned())
+}
+
+/// Refuses to bring an anonymous volume back over another volume that has its new name.
+pub(super) fn check_name_is_free(draft: &Draft<'_>, snapshot: &AppSnapshot) -> Result<(), String> {
+    let Some(point) = &snapshot.mounted else {
+        return Ok(());
+    };
+    let name = &snapshot.volume;
+    let has_files = draft
+        .local_volume(name)
+        .is_some_and(|volume| volume.copies.iter().any(|copy| copy.contents == Contents::Files));
+    let is_own = draft.service_named(&point.member).is_some_and(|user| {
+        user.spec.task_template.mounts_volume(name)
+            || unfinished_restores::app_of(draft, name) == Some(user.app())
+    });
+    match (has_files || is_replicated(draft, snapshot)) && !is_own {
+        false => Ok(()),
+        true => Err(format!(
+            "the anonymous volume at {} of {} comes back as {name}, but a volume of that name exists. Nothing was changed. Mount a named \
+             volume at that path, and run bramble restore --app: it replaces that volume's files",
+            point.target, point.member
+        )),
+    }
 }
 
 /// The snapshots that have not taken their volumes' places.

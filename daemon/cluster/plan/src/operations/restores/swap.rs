@@ -4,7 +4,9 @@
 use super::aftermath;
 use super::snapshots::{home, homes, offered, remaining};
 use crate::draft::Draft;
-use crate::operations::{Next, absence, add_note, check_managers, passed_over, unfinished_restores, updates};
+use crate::operations::{
+    Failure, Next, absence, add_note, check_managers, passed_over, unfinished_restores, updates,
+};
 use jiff::SignedDuration;
 use management::{Action, FailureKind, Operation, OperationSpec, OperationState, RestoreApp, Step};
 use model::{AppSnapshot, Backoff, NodeId};
@@ -102,7 +104,17 @@ pub(in crate::operations) fn note_clean_up(draft: &mut Draft<'_>, operation: &mu
     if !is_swap(operation, step) {
         return;
     }
-    note_replaced(operation, |snapshot| step.node.as_ref() == Some(&snapshot.node));
+    let is_of_step = |snapshot: &AppSnapshot| step.node.as_ref() == Some(&snapshot.node);
+    // A board also settles if a volume has left it since the commit, as with its disk.
+    note_replaced(operation, |snapshot| {
+        is_of_step(snapshot) && home(draft, snapshot) == snapshot.node
+    });
+    if let Some(left) = remaining(operation).iter().find(|one| is_of_step(one)).cloned() {
+        let (volume, board) = (&left.volume, draft.node_name(&left.node));
+        let message =
+            format!("{volume} left {board} before its restored files were in place: repeat the restore");
+        Failure::new(FailureKind::MissingData, message).record(&mut operation.status);
+    }
     if !remaining(operation).is_empty() {
         return;
     }

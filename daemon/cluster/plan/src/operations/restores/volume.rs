@@ -78,7 +78,10 @@ pub(in crate::operations) fn next(
             volume.restore(from.as_ref(), (&spec.node, &board), now)
         });
     }
-    passed_over::release(draft, &spec.snapshot);
+    // The older held snapshots may have the files that this one has lost.
+    if output.failures.is_empty() {
+        passed_over::release(draft, &spec.snapshot);
+    }
     passed_over::hold(draft, &spec.passed_over, spec.place);
     if let Some(point) = &spec.mounted {
         aftermath::mount(draft, point, &spec.volume);
