@@ -4,7 +4,7 @@
 
 use crate::backup::places::{self, Found};
 use crate::backup::snapshots::Listing;
-use crate::backup::{Settings, Snapshot, choice, snapshots};
+use crate::backup::{Settings, Snapshot, choice, passed_over, snapshots};
 use crate::files::Place;
 use anyhow::bail;
 use client::{ApiClient, Upload};
@@ -58,10 +58,29 @@ pub async fn find_snapshot(
     id: Option<&str>,
 ) -> anyhow::Result<Found<Snapshot>> {
     let pick = |listing: &Listing| match id {
-        Some(id) => choice::by_id(&listing.snapshots, volume, id).cloned(),
-        None => choice::last(&listing.candidates(), volume, None).cloned(),
+        Some(id) => choice::by_id(&listing.snapshots, volume, id).map(|one| (one.clone(), None)),
+        None => last_snapshot(&listing.candidates(), volume),
     };
-    places::search(api_client, place, pick).await
+    let found = places::search(api_client, place, pick).await?;
+    let (backup, notice) = found.backup;
+    Ok(Found {
+        settings: found.settings,
+        backup,
+        notices: found.notices.into_iter().chain(notice).collect(),
+    })
+}
+
+/// The last complete snapshot, with a notice if a later one may have newer files.
+fn last_snapshot(all: &[Snapshot], volume: &str) -> anyhow::Result<(Snapshot, Option<String>)> {
+    let last = choice::last(all, volume, None)?;
+    let notice = passed_over::newer_than(last, all).pop().map(|newer| {
+        format!(
+            "A later backup, from {}, is incomplete, but may have newer files. To use it, add --snapshot {:.8}",
+            newer.time.strftime("%Y-%m-%d %H:%M UTC"),
+            newer.snapshot
+        )
+    });
+    Ok((last.clone(), notice))
 }
 
 /// Puts a file back, or plans the operation for a folder or link.
@@ -187,6 +206,19 @@ async fn upload(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_later_incomplete_backup_is_offered() {
+        let all = ["whole", "later"].map(|id| Snapshot {
+            id: id.to_owned(),
+            path: "/volumes/photos".to_owned(),
+            incomplete: id == "later",
+            ..Snapshot::default()
+        });
+        let (last, notice) = last_snapshot(&all, "photos").unwrap();
+        assert_eq!(last.id, "whole");
+        assert!(notice.unwrap().ends_with("--snapshot later"));
+    }
 
     #[test]
     fn a_copy_keeps_its_files_ending() {

@@ -207,7 +207,7 @@ async fn recover(
     if let Some(offer) = offer.filter(|offer| !offer.backups.is_empty()) {
         let mut lines = vec![format!("The backups are from the {}.", offer.place.title())];
         lines.extend(status.recovery_loss(offer, &|time| time.strftime("%Y-%m-%d %H:%M UTC").to_string()));
-        lines.extend(spec.passed_over.iter().map(passed_over::notice));
+        lines.extend(passed_over::notices(&spec.passed_over));
         let (loss, boards) = (lines.join("\n"), status.lost_boards.join(" and "));
         match is_confirmed {
             true => println!("{loss}"),

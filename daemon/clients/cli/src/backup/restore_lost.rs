@@ -58,7 +58,7 @@ pub(super) async fn run(
             lost: volume.id.clone(),
             snapshot: backup.id.clone(),
             place,
-            passed_over: Vec::from_iter(passed_over::newer_than(backup, &backups)),
+            passed_over: passed_over::newer_than(backup, &backups),
             ..RestoreLost::default()
         };
         match carry_out(api_client, &OperationSpec::RestoreLost(spec)).await {
@@ -93,8 +93,8 @@ fn last_backups<'a>(
         match choice::last(backups, name, None) {
             Ok(backup) => {
                 println!("{}", announcement(name, backup));
-                if let Some(newer) = passed_over::newer_than(backup, backups) {
-                    println!("{}", passed_over::notice(&newer));
+                for notice in passed_over::notices(&passed_over::newer_than(backup, backups)) {
+                    println!("{notice}");
                 }
                 found.push((*volume, backup));
             }

@@ -10,7 +10,7 @@ use model::{AppSnapshot, SnapshotTag, is_anonymous_name};
 pub(super) struct Moment {
     /// Of the app's named volumes, and of its anonymous ones.
     pub snapshots: Vec<Snapshot>,
-    /// Each volume's newest snapshot, if that is newer, and of an incomplete moment.
+    /// The volumes' newer snapshots, whose moments are incomplete.
     pub passed_over: Vec<AppSnapshot>,
 }
 
@@ -53,9 +53,12 @@ pub(super) fn choose(
         .copied()
         .filter(|one| is_anonymous(one) && is_of_moment(one));
     let snapshots: Vec<Snapshot> = named.into_iter().flatten().chain(anonymous).cloned().collect();
-    let newer = |chosen: &Snapshot| passed_over::newer_than(chosen, &all);
+    let newer = |chosen: &Snapshot| match id {
+        None => passed_over::newer_than(chosen, &all),
+        Some(_) => passed_over::incomplete_after(chosen, &all),
+    };
     Ok(Moment {
-        passed_over: snapshots.iter().filter_map(newer).collect(),
+        passed_over: snapshots.iter().flat_map(newer).collect(),
         snapshots,
     })
 }
@@ -102,8 +105,10 @@ mod tests {
     fn newer_snapshots_of_incomplete_moments_are_named() {
         assert_eq!(
             chosen("d1 p1 d2i p2i p3i", &["d", "p"], None).unwrap(),
-            "d1 p1 | d2i p3i"
+            "d1 p1 | d2i p2i p3i"
         );
+        // The power failed before the database's snapshot was written.
+        assert_eq!(chosen("d1 p1 p2", &["d", "p"], None).unwrap(), "d1 p1 | p2");
         assert_eq!(chosen("d1 p1 d2i p2i", &["d", "p"], Some("p2")), None);
         assert_eq!(chosen("d1i a1", &["d"], None), None);
     }

@@ -5,16 +5,31 @@ use super::{Settings, Snapshot, snapshots};
 use client::ApiClient;
 use management::{RecoverApp, api};
 use model::AppSnapshot;
+use std::collections::BTreeMap;
 
-/// The newest snapshot of the chosen one's volume, if that is newer and incomplete. `all`: the oldest first.
-pub fn newer_than(chosen: &Snapshot, all: &[Snapshot]) -> Option<AppSnapshot> {
-    let later = all.iter().skip_while(|one| one.id != chosen.id).skip(1);
-    let is_same_copy = |one: &&Snapshot| one.twin == chosen.twin && (!one.twin || one.host == chosen.host);
-    let newest = later
-        .filter(|one| one.path == chosen.path)
-        .filter(is_same_copy)
-        .last()?;
-    (!newest.is_whole()).then(|| as_record(newest))
+/// The newest snapshots of a volume that are kept.
+const MAX_KEPT: usize = 32;
+
+/// The later snapshots of the same copy as a backup that Bramble has chosen. A whole one counts too: its moment lacks another volume.
+/// `all` and the result: the oldest first.
+pub fn newer_than(chosen: &Snapshot, all: &[Snapshot]) -> Vec<AppSnapshot> {
+    newest_while(chosen, all, |_| true)
+}
+
+/// Only those that no whole snapshot has followed. A user who chooses an earlier backup gives up the whole ones knowingly.
+pub fn incomplete_after(chosen: &Snapshot, all: &[Snapshot]) -> Vec<AppSnapshot> {
+    newest_while(chosen, all, |one| !one.is_whole())
+}
+
+fn newest_while(chosen: &Snapshot, all: &[Snapshot], counts: fn(&Snapshot) -> bool) -> Vec<AppSnapshot> {
+    let is_same_copy = |one: &&Snapshot| {
+        one.path == chosen.path && one.twin == chosen.twin && (!one.twin || one.host == chosen.host)
+    };
+    let own = all.iter().rev().filter(is_same_copy);
+    let later = own.take_while(|one| one.id != chosen.id && counts(one));
+    let mut records = Vec::from_iter(later.take(MAX_KEPT).map(as_record));
+    records.reverse();
+    records
 }
 
 /// A snapshot as operations name it, without its board.
@@ -27,8 +42,16 @@ pub(super) fn as_record(snapshot: &Snapshot) -> AppSnapshot {
     }
 }
 
-/// Names such a backup, and the command that restores it.
-pub fn notice(newer: &AppSnapshot) -> String {
+/// Names each volume's newest such backup, and the command that restores it.
+pub fn notices(passed_over: &[AppSnapshot]) -> Vec<String> {
+    let mut newest = BTreeMap::new();
+    for one in passed_over {
+        newest.insert(&one.volume, one);
+    }
+    newest.into_values().map(notice).collect()
+}
+
+fn notice(newer: &AppSnapshot) -> String {
     let (name, id) = (&newer.volume, newer.snapshot.get(..8).unwrap_or_default());
     let time = newer.time.strftime("%Y-%m-%d %H:%M:%S UTC");
     format!(
@@ -52,7 +75,7 @@ pub async fn by_recovery(api_client: &ApiClient, spec: &RecoverApp) -> anyhow::R
         .await?
         .candidates();
     let chosen = all.iter().filter(|one| spec.snapshots.contains(&one.id));
-    Ok(chosen.filter_map(|one| newer_than(one, &all)).collect())
+    Ok(chosen.flat_map(|one| newer_than(one, &all)).collect())
 }
 
 #[cfg(test)]
@@ -60,19 +83,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_newest_incomplete_backup_of_the_same_copy_is_passed_over() {
-        let newer = |ids: &str| {
-            let snapshot = |id: &str| Snapshot {
-                id: id.to_owned(),
-                path: "/volumes/db".to_owned(),
-                incomplete: id.contains('i'),
-                twin: id.contains('t'),
-                ..Snapshot::default()
-            };
-            let all: Vec<Snapshot> = ids.split(' ').map(snapshot).collect();
-            newer_than(&all[1], &all).map(|one| one.snapshot)
-        };
-        assert_eq!(newer("1i 2 3i 4i 5it").unwrap(), "4i");
-        assert_eq!(newer("1i 2"), None);
+    fn all_later_backups_of_the_same_copy_are_kept_and_the_newest_is_named() {
+        let all = ["1i", "2", "3i", "4", "5i", "6i", "7it"].map(|id| Snapshot {
+            id: format!("{id:8}"),
+            path: "/volumes/db".to_owned(),
+            incomplete: id.contains('i'),
+            twin: id.contains('t'),
+            ..Snapshot::default()
+        });
+        let ids =
+            |found: Vec<AppSnapshot>| Vec::from_iter(found.iter().map(|one| one.snapshot.trim())).join(" ");
+        assert_eq!(ids(newer_than(&all[1], &all)), "3i 4 5i 6i");
+        assert_eq!(ids(incomplete_after(&all[1], &all)), "5i 6i");
+        assert_eq!(ids(newer_than(&all[5], &all)), "");
+        let told = notices(&newer_than(&all[1], &all));
+        assert!(told.len() == 1 && told[0].contains("--snapshot 6i"), "{told:?}");
     }
 }

@@ -45,8 +45,8 @@ pub struct Chosen {
     pub snapshot: Snapshot,
     /// The copy of the local volume that it was made from.
     copy: Option<LocalCopy>,
-    /// A newer backup that is incomplete, unless the user has chosen the snapshot.
-    passed_over: Option<AppSnapshot>,
+    /// The newer backups that are incomplete, unless the user has chosen the snapshot.
+    passed_over: Vec<AppSnapshot>,
 }
 
 /// The operation that performs a restore: [`find`] and [`locate`].
@@ -74,7 +74,10 @@ pub async fn find(api_client: &ApiClient, wanted: &Wanted<'_>) -> anyhow::Result
         let chosen = Chosen {
             snapshot: snapshot.clone(),
             copy: copy.cloned(),
-            passed_over: passed_over::newer_than(snapshot, &all).filter(|_| wanted.snapshot.is_none()),
+            passed_over: match wanted.snapshot {
+                None => passed_over::incomplete_after(snapshot, &all),
+                Some(_) => Vec::new(),
+            },
         };
         Ok((chosen, defects(snapshot, &all)))
     };
@@ -183,7 +186,10 @@ pub async fn locate(
         partial: wanted.partial,
         place: found.settings.place,
         mounted: None,
-        passed_over: Vec::from_iter(found.backup.passed_over.clone().filter(|_| name == source)),
+        passed_over: match name == source {
+            true => found.backup.passed_over.clone(),
+            false => Vec::new(),
+        },
     };
     Ok((spec, node.clone()))
 }
@@ -201,8 +207,11 @@ pub async fn plan_lost(
         .await?
         .into_iter()
         .find(|known| known.volume.spec.name == name);
-    let has_snapshot = |listing: &Listing| choice::by_id(&listing.snapshots, name, snapshot).map(drop);
-    let found = Box::pin(places::search(api_client, BackupPlace::First, has_snapshot)).await?;
+    let newer = |listing: &Listing| {
+        let all = &listing.snapshots;
+        choice::by_id(all, name, snapshot).map(|chosen| passed_over::incomplete_after(chosen, all))
+    };
+    let found = Box::pin(places::search(api_client, BackupPlace::First, newer)).await?;
     Ok(management::RestoreLost {
         place: found.settings.place,
         volume: name.to_owned(),
@@ -211,6 +220,7 @@ pub async fn plan_lost(
             .volume
             .id,
         snapshot: snapshot.to_owned(),
+        passed_over: found.backup,
         ..management::RestoreLost::default()
     })
 }

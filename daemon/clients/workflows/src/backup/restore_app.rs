@@ -156,7 +156,7 @@ async fn assign(
         }
     }
     notices.extend(app.backup_gaps(&|time| time.strftime("on %Y-%m-%d %H:%M UTC").to_string()));
-    notices.extend(moment.passed_over.iter().map(passed_over::notice));
+    notices.extend(passed_over::notices(&moment.passed_over));
     let spec = RestoreApp {
         service,
         volumes: snapshots.iter().map(|one| one.volume.clone()).collect(),
