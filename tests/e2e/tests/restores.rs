@@ -186,6 +186,9 @@ fn every_kind_of_data_comes_back_from_either_place() -> Result<()> {
     lab.part("a container's anonymous volume", || {
         container_gets_its_anonymous_volume(board)
     })?;
+    lab.part("a backup that lacks a volume", || {
+        page_asks_before_a_partial_restore(project)
+    })?;
     lab.part("the board with the backups", || {
         page_continues_from_the_second_place(project)
     })
@@ -256,6 +259,25 @@ fn container_gets_its_anonymous_volume(board: &Board) -> Result<()> {
     lab::must_become("the saved rows", TIMEOUT, || {
         contains(&inside("cat /db/rows")?, "saved")
     })
+}
+
+fn page_asks_before_a_partial_restore(project: &Project<'_>) -> Result<()> {
+    let (lab, board) = (project.lab, project.board);
+    docker(
+        board,
+        "service update -d --mount-add type=volume,source=drafts,target=/drafts diary",
+    )?;
+    lab::must_become("the new volume", TIMEOUT, || {
+        project.inside("diary", "echo later >/drafts/page")?;
+        contains(&board.api("GET", "/bramble/apps", None)?.ok()?.body, "drafts")
+    })?;
+    let browser = &mut page::open(lab, board)?;
+    page::go(browser, "/apps/diary/data")?;
+    browser.sees("Take the whole app back to")?;
+    browser.click("[value=restore-app]")?;
+    browser.sees("The backup does not have drafts")?;
+    browser.click("[value=restore-app-in-part]")?;
+    page::is_done(browser)
 }
 
 fn page_continues_from_the_second_place(project: &Project<'_>) -> Result<()> {

@@ -13,7 +13,9 @@ pub(super) async fn run(
     (snapshot, place): (Option<&str>, BackupPlace),
     is_confirmed: bool,
 ) -> anyhow::Result<()> {
-    let Planned { spec, saved, notices } = Box::pin(plan(api_client, app, snapshot, place)).await?;
+    let Planned {
+        spec, saved, notices, ..
+    } = Box::pin(plan(api_client, app, snapshot, place)).await?;
     let time = saved.timestamp().strftime("%Y-%m-%d %H:%M:%S UTC");
     println!(
         "{app} loses all changes since {time} in {}. It stops once the files are fetched.",

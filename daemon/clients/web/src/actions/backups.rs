@@ -57,10 +57,14 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         }
         "run" => return Box::pin(back_up(context, client, form)).await,
         "check" => OperationSpec::CheckBackups,
-        "restore-app" => {
+        "restore-app" | "restore-app-in-part" => {
             let (place, id) = super::files::chosen_snapshot(form.required("snapshot")?);
             let planned = restore_app::plan(client, form.required("app")?, Some(id), place);
-            OperationSpec::RestoreApp(Box::pin(planned).await.map_err(of_workflow)?.spec)
+            let planned = Box::pin(planned).await.map_err(of_workflow)?;
+            if planned.is_partial && form.act() == "restore-app" {
+                return Ok(Reply::Shown(html::app_data::question(&planned.notices)));
+            }
+            OperationSpec::RestoreApp(planned.spec)
         }
         "repeat-restore" => Box::pin(repeated_restore(client, form.required("app")?)).await?,
         "restore-lost" => {

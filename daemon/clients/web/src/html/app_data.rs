@@ -62,6 +62,7 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
         (select("Take the whole app back to", "snapshot", &options, ""))
         p { "The app loses all changes since then, and stops for a moment once the files are fetched. To get a file or folder back, open it under Files." }
         button.danger name="act" value="restore-app" { "Restore " (apps::ready::title(app)) }
+        div data-result data-own {}
     };
     html! {
         @for note in &saved.notes { (note) }
@@ -74,6 +75,17 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
             }
             @if !options.is_empty() { (Target(TO, &[("app", app)]).form("restore-app", "fields", fields)) }
             @else if saved.notes.is_empty() { p { "The app has no backup yet. " a href=(link(&["backups"])) { "See the backups" } } }
+        }
+    }
+}
+
+/// The question if the chosen backup restores only some of the app's volumes.
+pub(crate) fn question(notices: &[String]) -> Markup {
+    html! {
+        div.fields data-plan {
+            p.note { "This backup restores only a part of the app, whose volumes may not match afterwards." }
+            @for notice in notices { p { (notice) } }
+            button.danger name="act" value="restore-app-in-part" { "Restore that part" }
         }
     }
 }

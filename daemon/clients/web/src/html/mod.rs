@@ -6,7 +6,7 @@ pub(crate) mod add;
 mod addresses;
 mod alerts;
 mod app;
-mod app_data;
+pub(crate) mod app_data;
 mod apps;
 mod backups;
 mod boards;

@@ -6,7 +6,8 @@ use anyhow::{Context as _, ensure};
 use client::ApiClient;
 use management::{AppStatus, RestoreApp, api};
 use model::{
-    AppSnapshot, BackupPlace, MountPoint, Node, NodeId, NodeState, Service, ServiceId, SnapshotTag, Task,
+    AppSnapshot, BackupPlace, MountPoint, Node, NodeId, NodeState, Protocol, Service, ServiceId, SnapshotTag,
+    Task,
 };
 use serde_json::Value;
 
@@ -18,6 +19,8 @@ pub struct Planned {
     pub saved: Snapshot,
     /// Newer backups that it passes over, and data that it leaves as it is, as sentences.
     pub notices: Vec<String>,
+    /// True if a volume keeps today's files, so that the app's data will be of two moments.
+    pub is_partial: bool,
 }
 
 /// The restore of all volumes of an app to one moment: that of the snapshot with this ID, or else that of its unfinished restore, or else
@@ -91,6 +94,7 @@ async fn repeat(api_client: &ApiClient, spec: RestoreApp) -> anyhow::Result<Plan
         spec,
         saved: found.backup,
         notices: found.notices,
+        is_partial: false,
     })
 }
 
@@ -155,6 +159,9 @@ async fn assign(
             )),
         }
     }
+    check_releases(&nodes, &snapshots)?;
+    // Each notice so far names a volume that is not restored.
+    let is_partial = !notices.is_empty();
     notices.extend(app.backup_gaps(&|time| time.strftime("on %Y-%m-%d %H:%M UTC").to_string()));
     notices.extend(passed_over::notices(&moment.passed_over));
     let spec = RestoreApp {
@@ -165,7 +172,26 @@ async fn assign(
         ..RestoreApp::default()
     };
     let saved = moment.snapshots.first().cloned().unwrap_or_default();
-    Ok(Planned { spec, saved, notices })
+    Ok(Planned {
+        spec,
+        saved,
+        notices,
+        is_partial,
+    })
+}
+
+/// A leader of an earlier release ignores a snapshot's `source`, and would fail after it has replaced the other volumes.
+fn check_releases(nodes: &[Node], snapshots: &[AppSnapshot]) -> anyhow::Result<()> {
+    let is_older = |node: &&Node| node.manager_status.is_some() && node.protocol() < Protocol::V4;
+    if let Some(older) = nodes.iter().find(is_older) {
+        ensure!(
+            snapshots.iter().all(|one| one.source.is_none()),
+            "the manager {} runs an older release, which can't restore the app's anonymous volumes: update that board, or restore \
+             single volumes with --volume. Nothing was changed",
+            older.description.hostname
+        );
+    }
+    Ok(())
 }
 
 /// The restore of an anonymous volume into the volume that its user has at that path today. A service gets a named volume there.
@@ -246,4 +272,27 @@ async fn in_container(
         }
     }
     Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_renamed_volume_needs_managers_of_this_release() {
+        let is_possible = |protocol, source: Option<&str>| {
+            let mut node = Node {
+                manager_status: Some(model::ManagerStatus::default()),
+                ..Node::default()
+            };
+            node.description.protocol = Some(protocol);
+            let snapshot = AppSnapshot {
+                source: source.map(str::to_owned),
+                ..AppSnapshot::default()
+            };
+            check_releases(&[node], &[snapshot]).is_ok()
+        };
+        assert!(is_possible(Protocol::V3, None) && is_possible(Protocol::V4, Some("a")));
+        assert!(!is_possible(Protocol::V3, Some("a")));
+    }
 }
