@@ -1,6 +1,6 @@
 //! The backups from which an app can continue after the loss of a board. The leader, the command and the page choose by the same rule.
 
-use crate::{AppStatus, AppVolume};
+use crate::{AppAnonymousVolume, AppStatus, AppVolume};
 use model::{BackupPlace, Timestamp, VolumeBackup, first_names};
 
 /// A place that can be reached, and has a backup of each lost volume.
@@ -56,9 +56,20 @@ impl AppStatus {
                 .into_iter()
                 .filter_map(|place| self.recovery_at(place)),
         );
+        // Offers without backups are equal, but for the place from which anonymous volumes come.
+        offers.sort_by_key(|offer| offer.backups.is_empty() && !self.can_restore_anonymous(offer.place));
         offers.dedup_by_key(|offer| offer.snapshots());
         offers.retain(|offer| offer.backups.is_empty() || self.absent_board(offer.place).is_none());
         offers
+    }
+
+    fn lost_anonymous(&self) -> impl Iterator<Item = &AppAnonymousVolume> {
+        self.anonymous_volumes.iter().filter(|one| one.volume.is_lost)
+    }
+
+    fn can_restore_anonymous(&self, place: BackupPlace) -> bool {
+        self.lost_anonymous()
+            .all(|one| self.absent_board(place).is_none() && one.volume.backup_at(place).is_some())
     }
 
     fn absent_board(&self, place: BackupPlace) -> Option<&str> {
@@ -84,6 +95,16 @@ impl AppStatus {
             format!("All changes to {name} since {} are lost.", time(backup.time))
         };
         let mut lines: Vec<String> = offer.backups.iter().map(loss).collect();
+        lines.extend(self.lost_anonymous().map(|one| {
+            let title = format!("{} of {}", one.mounted.target, one.mounted.member);
+            match one.volume.backup_at(offer.place) {
+                Some(backup) => loss(&(title, backup.clone())),
+                None => format!(
+                    "{title} has no backup at the {}, and starts empty.",
+                    offer.place.title()
+                ),
+            }
+        }));
         if lines.is_empty() {
             return lines;
         }
@@ -149,6 +170,23 @@ mod tests {
         let stranded = status(Some(1), None, &[First]);
         assert_eq!(places(&stranded), []);
         assert!(stranded.absent_backups().unwrap().contains("on home-1"));
+    }
+
+    #[test]
+    fn a_lost_anonymous_volume_is_named_and_comes_from_a_place_that_answers() {
+        let mut status = status(Some(1), Some(2), &[BackupPlace::First]);
+        let volume = status.volumes.remove(0);
+        assert_eq!(places(&status), [BackupPlace::First]);
+        status.anonymous_volumes.push(AppAnonymousVolume {
+            mounted: model::MountPoint::parse("db=/data").unwrap(),
+            volume,
+            replaced_backup: None,
+        });
+        assert_eq!(places(&status), [BackupPlace::Second]);
+        assert_eq!(
+            status.recovery_loss(&status.recovery_offers()[0], &|time| time.as_second().to_string()),
+            ["All changes to /data of db since 2 are lost."]
+        );
     }
 
     #[test]

@@ -197,7 +197,7 @@ fn backup_choice(view: &View<'_>, offers: &[RecoveryOffer]) -> Markup {
         .map(|(ids, text)| (ids.as_str(), text.as_str()))
         .collect();
     match (offers, options.as_slice()) {
-        ([only], [(ids, _)]) if only.place.is_first() => {
+        ([only], [(ids, _)]) if only.place.is_first() || only.backups.is_empty() => {
             html! { input type="hidden" name="snapshots" value=(ids); }
         }
         _ => select("Backup", "snapshots", &options, ""),
