@@ -113,21 +113,28 @@ fn after_the_commit_the_app_waits_for_the_last_swap_however_long_that_takes() {
 
 #[test]
 fn a_volume_that_leaves_its_board_before_the_swap_is_not_taken_for_restored() {
-    let home = &mut divided_home();
-    let id = until_last_seal(home);
-    home.simulated.disks.stalled_swap = Some(node_id(3));
-    home.until("the first swap", |home| !home.restored.is_empty());
+    for is_still_reported in [false, true] {
+        let home = &mut divided_home();
+        let id = until_last_seal(home);
+        home.simulated.disks.stalled_swap = Some(node_id(3));
+        home.until("the first swap", |home| !home.restored.is_empty());
 
-    let (simulated, at) = (&mut home.simulated, |board| (node_id(board), "photos".to_owned()));
-    let rows = simulated.disks.rows.remove(&at(3)).unwrap();
-    simulated.disks.rows.insert(at(1), rows);
-    simulated.disks.sealed.clear();
-    let mut photos = LocalVolume::clone(simulated.view.local_volume("photos").unwrap());
-    photos.make_primary((&node_id(1), "board-1"), simulated.now);
-    simulated.commit(Transaction::new().update(photos));
-    simulated.disks.stalled_swap = None;
-    assert!(home.follow(&id).unwrap_err().contains("photos left board-3"));
-    assert!(!home.uses_data() && home.is_told("restore-unfinished"));
+        let (simulated, at) = (&mut home.simulated, |board| (node_id(board), "photos".to_owned()));
+        let rows = simulated.disks.rows.remove(&at(3)).unwrap();
+        simulated.disks.rows.insert(at(1), rows);
+        simulated.disks.sealed.clear();
+        let mut photos = LocalVolume::clone(simulated.view.local_volume("photos").unwrap());
+        photos.make_primary((&node_id(1), "board-1"), simulated.now);
+        if is_still_reported {
+            simulated.disks.rows.insert(at(3), rows);
+            let sealed = photos.copy_entry(&node_id(3), "board-3");
+            (sealed.is_superseded, sealed.created_at) = (false, Some(Timestamp::MAX));
+        }
+        simulated.commit(Transaction::new().update(photos));
+        simulated.disks.stalled_swap = None;
+        assert!(home.follow(&id).unwrap_err().contains("photos left board-3"));
+        assert!(!home.uses_data() && home.is_told("restore-unfinished"));
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use crate::draft::Draft;
 use crate::operations::{backups, opening, unfinished_restores, updates};
 use management::{Operation, Restore, RestoreApp};
-use model::{AppSnapshot, Contents, LocalCopy, NodeId};
+use model::{AppSnapshot, Contents, LocalCopy, NodeId, Timestamp};
 use std::collections::BTreeSet;
 
 /// The snapshots that the user chose, or else those of the failed update.
@@ -76,6 +76,19 @@ pub(super) fn home(draft: &Draft<'_>, snapshot: &AppSnapshot) -> NodeId {
         volume.primary().filter(|_| !stays && is_single)
     });
     moved.map_or(&snapshot.node, |copy| &copy.node).clone()
+}
+
+/// True if a volume is no longer on the board that has sealed its files.
+pub(super) fn has_left(draft: &Draft<'_>, snapshot: &AppSnapshot) -> bool {
+    // Until it settles, that board reports the sealed files as a copy of the latest possible time.
+    let is_only_sealed = draft.local_volume(&snapshot.volume).is_some_and(|volume| {
+        let copy = volume.copy_on(&snapshot.node);
+        copy.is_some_and(|copy| copy.created_at == Some(Timestamp::MAX))
+            && volume
+                .primary()
+                .is_some_and(|primary| primary.node != snapshot.node)
+    });
+    is_only_sealed || home(draft, snapshot) != snapshot.node
 }
 
 /// The boards of the local volumes that are still to be restored.

@@ -2,7 +2,7 @@
 //! Until the last board has done so, the app has the mark of an unfinished restore, so no program starts and no backup counts.
 
 use super::aftermath;
-use super::snapshots::{home, homes, offered, remaining};
+use super::snapshots::{has_left, home, homes, offered, remaining};
 use crate::draft::Draft;
 use crate::operations::{
     Failure, Next, absence, add_note, check_managers, passed_over, unfinished_restores, updates,
@@ -107,7 +107,7 @@ pub(in crate::operations) fn note_clean_up(draft: &mut Draft<'_>, operation: &mu
     let is_of_step = |snapshot: &AppSnapshot| step.node.as_ref() == Some(&snapshot.node);
     // A board also settles if a volume has left it since the commit, as with its disk.
     note_replaced(operation, |snapshot| {
-        is_of_step(snapshot) && home(draft, snapshot) == snapshot.node
+        is_of_step(snapshot) && !has_left(draft, snapshot)
     });
     if let Some(left) = remaining(operation).iter().find(|one| is_of_step(one)).cloned() {
         let (volume, board) = (&left.volume, draft.node_name(&left.node));
