@@ -219,6 +219,8 @@ pub struct AppStatus {
     pub containers: Vec<String>,
     /// The services that stand for those containers in the store.
     pub container_services: Vec<ServiceId>,
+    /// The ways to its services and containers.
+    pub entrances: Vec<crate::Entrance>,
     /// The volumes and folders that its programs can't do without.
     pub volumes: Vec<AppVolume>,
     /// Its other anonymous volumes. A volume that only an image declares is known from its first backup on.

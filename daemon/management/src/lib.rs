@@ -11,6 +11,7 @@ pub mod api;
 mod app;
 pub mod backup_groups;
 mod deployment;
+mod entrance;
 mod operation;
 mod recovery_offer;
 mod review;
@@ -18,6 +19,7 @@ pub mod rollout;
 
 pub use app::*;
 pub use deployment::*;
+pub use entrance::{Audience, Entrance, EntranceKind};
 pub use operation::*;
 pub use recovery_offer::RecoveryOffer;
 pub use review::{Consequence, ConsequenceKind, Verdict};

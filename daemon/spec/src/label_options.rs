@@ -11,6 +11,7 @@ mod update;
 
 pub use device::{Device, is_on_every_board};
 pub use page::ServicePage;
+pub(crate) use route::default_port;
 pub use route::{ROUTE_LABEL, RouteName, SIGN_IN_LABEL, TUNNEL_LABEL, is_tunnel, needs_ingress, routes_of};
 pub use update::{UpdateBackup, UpdatePolicy, UpdateWindow};
 
@@ -56,7 +57,7 @@ pub struct LabelOptions {
     pub page: Option<ServicePage>,
     /// `bramble.route`: the host names under which every board passes HTTP and HTTPS on to the service.
     pub routes: Vec<RouteName>,
-    /// `bramble.reach`: the clients that the routes answer, and the published ports at IPv6 addresses.
+    /// `bramble.reach`: the clients that the routes answer. For published ports see [`crate::PortExposure`].
     pub reach: Reach,
     /// `bramble.sign_in`: the routes ask for the cluster's password for routes.
     pub sign_in: bool,

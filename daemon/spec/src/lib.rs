@@ -35,6 +35,7 @@ mod label_options;
 pub mod network_options;
 pub mod owner_settings;
 mod placement;
+mod port_exposure;
 mod references;
 mod replicated_volume;
 mod schedule;
@@ -61,6 +62,7 @@ pub use label_options::{
     routes_of,
 };
 pub use placement::{constraints, fits};
+pub use port_exposure::{PortExposure, close_ports, port_name};
 pub use references::ServiceReferences;
 pub use replicated_volume::{changed_volume, grown_volume, has_local_options, replicated_volume};
 pub use schedule::{Schedule, ScheduleError};

@@ -3,7 +3,7 @@
 //! The service has the value, and a label records the value that the file gave. So a setting changes in one transaction with its record.
 
 use crate::{ROUTE_LABEL, SIGN_IN_LABEL};
-use model::{Reference, ServiceSpec, UPDATE_LABEL};
+use model::{PortConfig, Reference, ServiceSpec, UPDATE_LABEL};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The label that opens a route to the internet.
@@ -14,9 +14,15 @@ const IMAGE: &str = "image";
 const REPLICAS: &str = "replicas";
 /// The prefix of a variable's key.
 const VARIABLE: &str = "variable ";
+/// The prefix of a published port's key. An owner can only close a port.
+const PORT: &str = "closed port ";
 
 /// The file's value of each key that an owner has changed.
 type Record = BTreeMap<String, Option<String>>;
+
+fn port_key(port: &PortConfig) -> String {
+    format!("{PORT}{}", crate::port_name(port))
+}
 
 fn values(spec: &ServiceSpec) -> BTreeMap<String, String> {
     let labels = LABELS
@@ -39,7 +45,9 @@ fn values(spec: &ServiceSpec) -> BTreeMap<String, String> {
     let replicas = spec
         .replicas()
         .map(|replicas| (REPLICAS.to_owned(), replicas.to_string()));
+    let ports = spec.ports().iter().flat_map(PortConfig::unfolded);
     labels
+        .chain(ports.map(|port| (port_key(&port), port.target_port.to_string())))
         .chain(variables)
         .chain(replicas)
         .chain([(IMAGE.to_owned(), image)])
@@ -110,13 +118,20 @@ pub fn note(before: &ServiceSpec, spec: &mut ServiceSpec) {
 /// Gives the spec from a file the settings of the current service. Returns their keys.
 pub fn keep(current: &ServiceSpec, wanted: &mut ServiceSpec) -> Vec<String> {
     let (own, of_file, mut record) = (values(current), values(wanted), record(current));
-    let is_known =
-        |key: &str| LABELS.contains(&key) || [IMAGE, REPLICAS].contains(&key) || key.starts_with(VARIABLE);
+    let is_known = |key: &str| {
+        LABELS.contains(&key)
+            || [IMAGE, REPLICAS].contains(&key)
+            || key.starts_with(VARIABLE)
+            || key.starts_with(PORT) && !own.contains_key(key)
+    };
     record.retain(|key, noted| {
         is_known(key) && noted.as_ref() == of_file.get(key) && own.get(key) != of_file.get(key)
     });
-    for key in record.keys() {
+    for key in record.keys().filter(|key| !key.starts_with(PORT)) {
         set(wanted, key, own.get(key));
+    }
+    if record.keys().any(|key| key.starts_with(PORT)) {
+        crate::close_ports(wanted, |port| record.contains_key(&port_key(port)));
     }
     store(wanted, &record);
     record.into_keys().collect()
@@ -165,6 +180,32 @@ mod tests {
             (edited.labels[ROUTE_LABEL].as_str(), edited.image()),
             ("notes", "wiki:3")
         );
+    }
+
+    #[test]
+    fn a_closed_port_stays_closed_and_the_route_keeps_its_target() {
+        let with_port = |route: &str, number: u16| ServiceSpec {
+            endpoint_spec: serde_json::from_value(
+                json!({ "Ports": [{ "PublishedPort": number, "TargetPort": 3001 }] }),
+            )
+            .unwrap(),
+            ..of_file(route, "wiki:1")
+        };
+        let mut current = with_port("wiki", 81);
+        crate::close_ports(&mut current, |_| true);
+        note(&with_port("wiki", 81), &mut current);
+        for (route, number, expected) in [
+            ("wiki", 81, ("wiki.local:3001", 0)),
+            ("notes", 81, ("notes.local:3001", 0)),
+            ("notes", 82, ("notes", 1)),
+        ] {
+            let mut wanted = with_port(route, number);
+            keep(&current, &mut wanted);
+            assert_eq!(
+                (wanted.labels[ROUTE_LABEL].as_str(), wanted.ports().len()),
+                expected
+            );
+        }
     }
 
     #[test]

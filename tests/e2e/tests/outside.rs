@@ -78,6 +78,8 @@ fn apps_are_reached_from_outside_without_being_open_to_everybody() -> Result<()>
     lab.part("a tunnel", || home.tunnel())?;
     lab.part("a device on the page", || home.device_on_the_page())?;
     lab.part("the sign-in", || home.sign_in())?;
+    lab.part("a port beside the sign-in", || home.port_beside_the_sign_in())?;
+    lab.part("the role deploy", || home.deploy_opens_nothing())?;
     lab.part("dynamic DNS", || home.dynamic_dns())?;
     lab.part("the doctor", || home.doctor())
 }
@@ -279,6 +281,88 @@ impl Home<'_> {
         browser.go(&format!("http://{}.internal:2378/", self.lab.name()))?;
         page::enter(self.lab, browser, &page::password(self.board, &[])?)?;
         browser.until("document.querySelector(\"a[href='https://photos.internal/']\") !== null")
+    }
+
+    fn port_beside_the_sign_in(&self) -> Result<()> {
+        const BOARD: &str = "2001:db8:1::11";
+        const CLIENT: &str = "2001:db8:9::9";
+        let router =
+            format!("ip addr add 2001:db8:1::1/64 dev br0 nodad && ip addr add {CLIENT}/128 dev lo nodad");
+        on_switch(self.lab, &["sh", "-c", &router])?;
+        let board =
+            format!("ip addr add {BOARD}/64 dev eth0 nodad && ip -6 route add {CLIENT} via 2001:db8:1::1");
+        self.board.sh(&["sh", "-c", &board]).ok()?;
+        let folder = tempfile::tempdir()?;
+        let file = folder.path().join("compose.yaml");
+        let deploy = |more: &str| {
+            let labels = format!("bramble.route: wiki, bramble.reach: internet, {more}");
+            fs::write(
+                &file,
+                format!("services: {{web: {{image: whoami, ports: ['8200:80'], labels: {{{labels}}}}}}}"),
+            )?;
+            self.run(&format!("app deploy --yes --file {} wiki", file.display()))
+        };
+        let is_refused = |line: &str| {
+            self.lab.wait_for(&format!("the refusal of {line}"), TIMEOUT, || {
+                Ok(on_switch(self.lab, &words(line)).err().map(drop))
+            })
+        };
+        let from_outside = curl(&format!("-g --interface {CLIENT} http://[{BOARD}]:8200/"));
+        let from_lan = curl(&format!("{}:8200/", self.board.address()));
+        deploy("note: first")?;
+        self.prints(&from_outside, "200 OK")?;
+
+        let add = "docker service update -d --label-add bramble.sign_in=true wiki_web 2>&1";
+        contains(
+            &self.board.sh(&["sh", "-c", add]).ok()?,
+            "past the sign-in at port 8200",
+        )?;
+        is_refused(&from_outside)?;
+        self.prints(&from_lan, "200 OK")?;
+        contains(&self.run("app show wiki")?, "leads past the sign-in")?;
+
+        let browser = &mut page::open(self.lab, self.board)?;
+        page::go(browser, "/apps/wiki")?;
+        browser.sees("without its sign-in at port 8200")?;
+        browser.sees("Close port 8200")?;
+        page::audit(browser, "entrances")?;
+        browser.click("#entrances summary")?;
+        browser.click("#entrances button[value=close-ports]")?;
+        is_refused(&from_lan)?;
+        deploy("bramble.sign_in: 'true'")?;
+        let shown = self.run("app show wiki")?;
+        ensure!(!shown.contains("port 8200"), "{shown}");
+        self.prints(
+            &curl(&format!("-H Host:wiki.local {FLOATING}/")),
+            "401 Unauthorized",
+        )
+    }
+
+    fn deploy_opens_nothing(&self) -> Result<()> {
+        let folder = tempfile::tempdir()?;
+        let folder = folder.path().display();
+        self.run(&format!(
+            "context create --name ann --role deploy --output {folder}/ann"
+        ))?;
+        let client = |line: &str| {
+            self.board.sh(&words(&format!(
+                "env -u DOCKER_HOST docker --config {folder} {line}"
+            )))
+        };
+        client(&format!("context import ann {folder}/ann")).ok()?;
+        let ann = |line: &str| client(&format!("--context ann service {line}"));
+        self.lab
+            .wait_for("the API over TCP", TIMEOUT, || ann("ls").ok().map(Some))?;
+        for change in [
+            "update -d --label-rm bramble.tunnel tunnel",
+            "rm tunnel",
+            "update -d --publish-add 8201:80 blog",
+            "update -d --label-add bramble.route=other.example.test blog",
+            "update -d --label-add bramble.sign_in.except=/bytes wiki_web",
+        ] {
+            contains(&ann(change).fails()?, "needs the role admin")?;
+        }
+        ann("update -d --label-add note=mine tunnel").ok().map(drop)
     }
 
     fn set_provider(&self, key: &str) -> Result<String> {

@@ -6,7 +6,8 @@ services:
       # Heimdall queries the pages that it links to, which are on the LAN.
       ALLOW_INTERNAL_REQUESTS: "true"
     ports:
-      - "${PORT}:80"
+      # Published only if PORT has a value: a port would lead past a sign-in of the route.
+      - "${PORT:-127.0.0.1:}:80"
     volumes:
       - config:/config
     # A static file, as each page would write a session to the card.

@@ -16,7 +16,8 @@ services:
         XML
         exec /jellyfin/jellyfin
     ports:
-      - "${PORT}:8096"
+      # Published only if PORT has a value: a port would lead past a sign-in of the route.
+      - "${PORT:-127.0.0.1:}:8096"
     volumes:
       - config:/config
       - cache:/cache

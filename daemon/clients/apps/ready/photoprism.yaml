@@ -13,7 +13,8 @@ services:
       # Each worker indexes new photos, which takes a lot of memory.
       PHOTOPRISM_WORKERS: "1"
     ports:
-      - "${PORT}:2342"
+      # Published only if PORT has a value: a port would lead past a sign-in of the route.
+      - "${PORT:-127.0.0.1:}:2342"
     volumes:
       - originals:/photoprism/originals
       - storage:/photoprism/storage

@@ -10,7 +10,8 @@ services:
     ports:
       - "53:53/tcp"
       - "53:53/udp"
-      - "${PORT}:80"
+      # Published only if PORT has a value: a port would lead past a sign-in of the route.
+      - "${PORT:-127.0.0.1:}:80"
     volumes:
       - data:/etc/pihole
     labels:
@@ -25,7 +26,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:80
-        bramble.page: "http://:${PORT}/admin/"
+        bramble.page: "http://:${PORT:-80}/admin/"
       resources: { reservations: { memory: 128M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:

@@ -2,7 +2,8 @@ services:
   uptime-kuma:
     image: louislam/uptime-kuma:2-slim
     ports:
-      - "${PORT}:3001"
+      # Published only if PORT has a value: a port would lead past a sign-in of the route.
+      - "${PORT:-127.0.0.1:}:3001"
     volumes:
       - data:/app/data
     # The image has its own test.

@@ -32,6 +32,7 @@ mod order;
 mod page;
 mod place;
 mod port_80;
+mod port_notes;
 mod recreate;
 mod refusal;
 mod removal;

@@ -210,13 +210,24 @@ fn ports_of(state: &ClusterState, service: &Service, running: &[&Task], host: &s
         }
         return ports;
     }
-    if let Some(page) = LabelOptions::checked(&service.spec.labels).page {
+    let LabelOptions { page, routes, .. } = LabelOptions::checked(&service.spec.labels);
+    if let Some(page) = page {
         let everywhere = published.iter().find(|port| {
             port.published_span()
                 .is_some_and(|span| span.numbers().contains(&page.port))
         });
+        let is_published = service
+            .spec
+            .ports()
+            .iter()
+            .any(|port| port.publishes(model::PortProtocol::Tcp, page.port));
         let at = match everywhere {
             Some(port) => Some(host_of(port)),
+            // Without the port, only a route leads to the page.
+            None if !is_published && !routes.is_empty() => routes
+                .first()
+                .filter(|_| page.port == 80)
+                .map(|route| route.name.as_str()),
             None => running.first().and_then(|task| address(task)),
         };
         lead_to_page(&mut ports, &page, at);

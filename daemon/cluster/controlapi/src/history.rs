@@ -71,10 +71,8 @@ fn of_event(
             let mut changes: Vec<String> = FACTS.iter().filter_map(|fact| change(event, fact)).collect();
             let id = event.id.as_str().into();
             let specs = [before, after].map(|cluster| cluster.view.service(&id).map(|service| &service.spec));
-            match specs.map(is_public) {
-                [false, true] => changes.push("opened to the internet".to_owned()),
-                [true, false] => changes.push("closed to the internet".to_owned()),
-                _ => {}
+            if let [Some(old), Some(new)] = specs {
+                changes.extend(changes_of_guards(old, new));
             }
             match changes.is_empty() {
                 false => format!("updated: {}", changes.join(", ")),
@@ -94,6 +92,37 @@ fn of_event(
 
 fn is_public(spec: Option<&ServiceSpec>) -> bool {
     spec.is_some_and(|spec| !spec::LabelOptions::checked(&spec.labels).reach.is_lan())
+}
+
+/// The changes of a service's reach, sign-in and tunnel label.
+fn changes_of_guards(old: &ServiceSpec, new: &ServiceSpec) -> Vec<String> {
+    let [old, new] = [old, new].map(|spec| spec::LabelOptions::checked(&spec.labels));
+    let switches = [
+        (
+            old.reach.is_lan(),
+            new.reach.is_lan(),
+            "closed to the internet",
+            "opened to the internet",
+        ),
+        (old.sign_in, new.sign_in, "sign-in added", "sign-in removed"),
+        (
+            old.is_tunnel,
+            new.is_tunnel,
+            "marked as a tunnel",
+            "no longer marked as a tunnel",
+        ),
+    ];
+    let switched = switches.into_iter().filter(|(was, is, ..)| was != is);
+    let mut changes: Vec<String> = switched
+        .map(|(_, is, on, off)| String::from(if is { on } else { off }))
+        .collect();
+    if new.sign_in && old.open_paths != new.open_paths {
+        changes.push(match new.open_paths.is_empty() {
+            true => "sign-in for all paths".to_owned(),
+            false => format!("sign-in except {}", model::first_names(&new.open_paths)),
+        });
+    }
+    changes
 }
 
 /// `replicas 2 → 3`
@@ -291,6 +320,30 @@ mod tests {
         assert_eq!(
             changes(&first, &cluster(2, 3)),
             ["service web: updated: replicas 2 → 3"]
+        );
+    }
+
+    #[test]
+    fn changes_of_sign_in_and_tunnel_are_named() {
+        let labels = [
+            ("sign_in", "true"),
+            ("sign_in.except", "/api"),
+            ("tunnel", "true"),
+        ];
+        let labelled = ServiceSpec {
+            labels: labels
+                .map(|(name, value)| (format!("bramble.{name}"), value.to_owned()))
+                .into(),
+            ..ServiceSpec::default()
+        };
+        let plain = ServiceSpec::default();
+        assert_eq!(
+            changes_of_guards(&plain, &labelled),
+            ["sign-in added", "marked as a tunnel", "sign-in except /api"]
+        );
+        assert_eq!(
+            changes_of_guards(&labelled, &plain),
+            ["sign-in removed", "no longer marked as a tunnel"]
         );
     }
 

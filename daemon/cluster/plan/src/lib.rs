@@ -49,7 +49,7 @@ mod task_reaper;
 mod volumes;
 
 pub use allocator::renumber::with_free_subnet;
-pub use apps::app_statuses;
+pub use apps::{app_statuses, entrances};
 pub use dependencies::dependency_cycle;
 pub use draft::{
     Cause, Limits, MAX_NEW_TASKS, NodeReport, NodeVolumes, Part, Plan, PlanCache, Reason, Reports,

@@ -13,13 +13,20 @@ use std::sync::Arc;
 pub(crate) fn host_of<'d>(draft: &'d Draft<'_>, guest: &ServiceId) -> Option<&'d Arc<Service>> {
     let name = draft.label_options(guest).network_of.clone()?;
     let stack = draft.service(guest)?.spec.stack();
+    host_named(&name, stack, |name| draft.service_named(name))
+}
+
+/// The host that a guest in this stack means by a name.
+pub(crate) fn host_named<'s>(
+    name: &str,
+    stack: Option<&str>,
+    service_named: impl Fn(&str) -> Option<&'s Arc<Service>>,
+) -> Option<&'s Arc<Service>> {
     let in_stack = stack.and_then(|stack| {
-        draft
-            .service_named(&format!("{stack}_{name}"))
-            .filter(|host| host.spec.stack() == Some(stack))
+        service_named(&format!("{stack}_{name}")).filter(|host| host.spec.stack() == Some(stack))
     });
     in_stack
-        .or_else(|| draft.service_named(&name))
+        .or_else(|| service_named(name))
         .filter(|host| host.standalone.is_none())
 }
 

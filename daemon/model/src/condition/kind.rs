@@ -207,6 +207,8 @@ kinds! {
     DynamicDns = "dynamic-dns", Warning;
     /// Routes ask for a sign-in, and no password is set.
     NoSignInPassword = "no-sign-in-password", Warning;
+    /// A published port or an address on the LAN leads past the sign-in of the app's routes.
+    SignInBypassed = "sign-in-bypassed", Warning;
     /// Alerts can't be delivered to a target, or the ping fails.
     AlertFailed = "alert-failed", Warning;
     /// The list lacks the rest of the cluster.

@@ -54,7 +54,7 @@ pub fn needs_ingress(labels: &Labels, ports: &[PortConfig]) -> bool {
 }
 
 /// The target of the only published TCP port, else 80.
-fn default_port(spec: &ServiceSpec) -> u16 {
+pub(crate) fn default_port(spec: &ServiceSpec) -> u16 {
     let ports = spec.ports().iter();
     let tcp = ports.filter(|port| port.protocol.unwrap_or_default() == PortProtocol::Tcp);
     let mut targets: BTreeSet<u16> = tcp.map(|port| port.target_port).collect();

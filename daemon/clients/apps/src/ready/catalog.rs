@@ -11,13 +11,15 @@ pub(super) struct Entry {
     pub docs: &'static str,
     /// The default of `ADDRESS`, without `.local`.
     pub host: &'static str,
-    /// The default of `PORT`.
-    pub port: u16,
+    /// The default of `PORT`. None for a port that leads where the route does.
+    pub port: Option<u16>,
     /// The question for `PORT`.
     pub port_label: &'static str,
     /// A line for each step.
     pub steps: &'static str,
 }
+
+const WEB_PORT: &str = "Port without a sign-in, for devices that can't use the address (optional)";
 
 /// An entry with nothing but the files of this name.
 macro_rules! files {
@@ -31,7 +33,7 @@ macro_rules! files {
             words: "",
             docs: "",
             host: "",
-            port: 0,
+            port: None,
             port_label: "Port",
             steps: "",
         }
@@ -66,7 +68,7 @@ const PHOTOS: &[Entry] = &[
         words: "gallery pictures albums",
         docs: "https://docs.photoprism.app/",
         host: "photoprism",
-        port: 2342,
+        port_label: WEB_PORT,
         steps: "Open http://${ADDRESS}, and sign in as admin.",
         ..files!("photoprism")
     },
@@ -76,9 +78,10 @@ const PHOTOS: &[Entry] = &[
         words: "plex emby movies tv video streaming",
         docs: "https://jellyfin.org/docs/",
         host: "jellyfin",
-        port: 8096,
+        port_label: WEB_PORT,
         steps: "Open http://${ADDRESS} now: the first visitor creates the administrator.\n\
-            Choose /media as the folder of a library: it has the files of Samba.",
+            Choose /media as the folder of a library: it has the files of Samba.\n\
+            If a TV can't find ${ADDRESS}, install Jellyfin again with the port 8096, and give the TV a board's address.",
         ..files!("jellyfin")
     },
     Entry {
@@ -168,7 +171,7 @@ const HOME: &[Entry] = &[
         summary: "An MQTT broker for sensors and switches",
         words: "iot smart zigbee",
         docs: "https://mosquitto.org/documentation/",
-        port: 1883,
+        port: Some(1883),
         steps: "Connect devices to port ${PORT} of any board, as ${USERNAME}.",
         ..files!("mosquitto")
     },
@@ -200,7 +203,7 @@ const NETWORK: &[Entry] = &[
         words: "dns ads adblock pihole",
         docs: "https://docs.pi-hole.net/",
         host: "pihole",
-        port: 8053,
+        port_label: WEB_PORT,
         steps: "Open http://${ADDRESS}/admin/, and sign in.\n\
             In your router, set the DNS server to the cluster's floating address, or to the addresses of two boards.",
         ..files!("pi-hole")
@@ -210,7 +213,7 @@ const NETWORK: &[Entry] = &[
         summary: "Blocks advertisements, also while a board is off",
         words: "dns ads adblock pihole",
         docs: "https://docs.pi-hole.net/",
-        port: 8054,
+        port: Some(8054),
         steps: "Open /admin/ at port ${PORT} of a board. Each board has its own lists: copy them with Settings, Teleporter.\n\
             In your router, set the DNS server to the cluster's floating address, or to the addresses of two boards.",
         ..files!("pi-hole-everywhere")
@@ -251,7 +254,7 @@ const NETWORK: &[Entry] = &[
         words: "monitoring status ping",
         docs: "https://github.com/louislam/uptime-kuma/wiki",
         host: "uptime",
-        port: 3001,
+        port_label: WEB_PORT,
         steps: "Open http://${ADDRESS} now: the first visitor creates the administrator.",
         ..files!("uptime-kuma")
     },
@@ -286,7 +289,7 @@ const TOOLS: &[Entry] = &[
         words: "github gitlab forgejo code",
         docs: "https://docs.gitea.com/",
         host: "git",
-        port: 2222,
+        port: Some(2222),
         port_label: "Port for Git over SSH",
         steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.\n\
             Git over SSH uses port ${PORT}.",
@@ -316,7 +319,7 @@ const TOOLS: &[Entry] = &[
         words: "dashboard homepage",
         docs: "https://github.com/linuxserver/Heimdall",
         host: "start",
-        port: 8081,
+        port_label: WEB_PORT,
         steps: "Open http://${ADDRESS}, and add your apps. It has no password until you set one there.",
         ..files!("heimdall")
     },
@@ -337,7 +340,7 @@ const DATABASES: &[Entry] = &[
         summary: "A relational database",
         words: "sql",
         docs: "https://www.postgresql.org/docs/17/",
-        port: 5432,
+        port: Some(5432),
         steps: "Connect to port ${PORT} of any board, as postgres.",
         ..files!("postgres")
     },
@@ -346,7 +349,7 @@ const DATABASES: &[Entry] = &[
         summary: "A relational database for programs that ask for MySQL",
         words: "sql",
         docs: "https://mariadb.com/docs/",
-        port: 3306,
+        port: Some(3306),
         steps: "Connect to port ${PORT} of any board, as root.",
         ..files!("mariadb")
     },

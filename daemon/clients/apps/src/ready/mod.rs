@@ -207,10 +207,13 @@ fn generate(length: usize) -> String {
 
 impl Ready {
     fn of(category: &str, entry: &Entry) -> Self {
-        let (address, port) = (format!("{}.local", entry.host), entry.port.to_string());
+        let (address, port) = (
+            format!("{}.local", entry.host),
+            entry.port.map(|port| port.to_string()),
+        );
         let questions = [
             ("ADDRESS", Kind::Address, "Address", Some(address.as_str())),
-            ("PORT", Kind::Port, entry.port_label, Some(port.as_str())),
+            ("PORT", Kind::Port, entry.port_label, port.as_deref()),
             ("USERNAME", Kind::Text, "User name", Some("admin")),
             ("PASSWORD", Kind::Password, "Password", None),
             ("OPEN_SIGNUPS", Kind::Switch, "Anyone may sign up", Some("true")),
@@ -232,9 +235,11 @@ impl Ready {
                 None,
             ),
         ];
-        let asked = questions
-            .into_iter()
-            .filter(|(name, ..)| entry.file.contains(&format!("${{{name}}}")));
+        let asked = questions.into_iter().filter(|(name, ..)| {
+            ["}", ":-"]
+                .iter()
+                .any(|end| entry.file.contains(&format!("${{{name}{end}")))
+        });
         let field = |(name, kind, label, default): (&str, Kind, &str, Option<&str>)| Field {
             name: name.to_owned(),
             kind,
@@ -530,6 +535,26 @@ mod tests {
         assert_eq!(again, installed);
         assert_eq!(upgraded.file, app.file());
         assert_eq!(upgraded.variables["PASSWORD"], installed.variables["PASSWORD"]);
+    }
+
+    #[test]
+    fn a_web_port_has_no_default_and_an_installed_app_keeps_its_own() {
+        let app = find("uptime-kuma").unwrap();
+        let mut installed = app.fill(&answers(&[]), None).unwrap().source;
+        let port = Value::Plain("3001".to_owned());
+        assert!(
+            installed
+                .variables
+                .insert("PORT".to_owned(), port.clone())
+                .unwrap()
+                .is_empty()
+        );
+        for again in [
+            app.fill(&answers(&[]), Some(&installed)),
+            app.upgrade(&answers(&[]), Some(&installed)),
+        ] {
+            assert_eq!(again.unwrap().source.variables["PORT"], port);
+        }
     }
 
     #[test]

@@ -178,6 +178,7 @@ impl Translator<'_> {
                 "ports has no effect on the host's network, where all ports are open.",
             );
         }
+        let has_route = draft.spec["Labels"][spec::ROUTE_LABEL].is_string();
         let (mut published, mut seen, mut private) = (Vec::new(), BTreeSet::new(), Vec::new());
         for port in ports.as_array_mut().into_iter().flatten() {
             let [target, numbers, address, protocol, mode, name, _] = [
@@ -201,6 +202,8 @@ impl Translator<'_> {
                 number.is_some() && (other.0, &other.2) == (number, &this.2) && *other != this
             };
             match address.parse::<IpAddr>() {
+                // The way to write an optional port, `${PORT:-127.0.0.1:}:80`. No client can miss a port that has no number.
+                Ok(ip) if ip.is_loopback() && number.is_none() && has_route => {}
                 Ok(ip) if ip.is_loopback() => private.push((address.to_owned(), target)),
                 Ok(ip) if !ip.is_unspecified() => {
                     let text = format!(

@@ -6,7 +6,7 @@ use apps::{
     Action, App, AppKind, Change, Check, Content, Field, Kind, Problem, Severity, Source, Value, Version,
     Waiting,
 };
-use management::{AppStatus, AppVolume};
+use management::{AppStatus, AppVolume, Entrance};
 use model::{Timestamp, first_names};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -113,6 +113,7 @@ pub(super) fn one(app: &App, version: Option<&Version>, waiting: &[Waiting]) -> 
         ]
     });
     let mut lines = table(["SERVICE", "RUNNING", "IMAGE", ""], rows.collect());
+    lines.extend(app.status.iter().flat_map(entrances));
     lines.extend(
         app.status
             .iter()
@@ -149,6 +150,20 @@ pub(super) fn one(app: &App, version: Option<&Version>, waiting: &[Waiting]) -> 
         Content::Plain(bytes) => format!("  file {path} ({} bytes)", bytes.len()),
         _ => format!("  file {path} (secret)"),
     }));
+    lines
+}
+
+/// Who can reach an app.
+fn entrances(status: &AppStatus) -> Vec<String> {
+    if status.entrances.is_empty() {
+        return Vec::new();
+    }
+    let row = |one: &Entrance| [one.title(), one.service.clone(), one.clients(), one.proof()];
+    let mut lines = vec![String::new()];
+    lines.extend(table(
+        ["REACHED AT", "SERVICE", "FROM", "PROOF"],
+        status.entrances.iter().map(row).collect(),
+    ));
     lines
 }
 
@@ -280,6 +295,7 @@ pub(super) fn ready(app: &Ready) -> Vec<String> {
         .map(|field| {
             let otherwise = match field.kind {
                 ready::Kind::Board => "(any with room)",
+                ready::Kind::Port => "(none)",
                 ready::Kind::Stick => "(none; see ls /dev/serial/by-id)",
                 kind if kind.needs_answer() => "(required)",
                 _ => "(generated)",

@@ -21,6 +21,8 @@ enum SpecChange {
     Image(Image),
     Restart,
     Environment(Vec<String>),
+    /// Closes the ports that lead past the sign-in.
+    ClosePorts,
     /// Sets a label, or removes it.
     Label(&'static str, Option<String>),
 }
@@ -37,6 +39,7 @@ impl SpecChange {
                     variables.collect::<Result<_, _>>().map_err(at("value"))?,
                 ))
             }
+            "close-ports" => Ok(Self::ClosePorts),
             "route" => Ok(Self::Label(ROUTE_LABEL, form.optional("value"))),
             "sign-in" => Ok(Self::Label(
                 SIGN_IN_LABEL,
@@ -67,13 +70,18 @@ impl SpecChange {
                 let container = spec.task_template.container_spec.as_mut().ok_or_else(nothing)?;
                 container.env = Some(variables.clone()).filter(|all| !all.is_empty());
             }
+            Self::ClosePorts => {
+                let exposure = spec::PortExposure::of(spec);
+                spec::close_ports(spec, |port| exposure.is_bypass(port));
+            }
             Self::Label(name, Some(value)) => drop(spec.labels.insert((*name).to_owned(), value.clone())),
             Self::Label(name, None) => drop(spec.labels.remove(*name)),
         }
         Ok(())
     }
 
-    fn done(&self, name: &str) -> String {
+    fn done(&self, spec: &ServiceSpec) -> String {
+        let name = &spec.name;
         match self {
             Self::Scale(0) => format!("{name} is stopped."),
             Self::Scale(1) => format!("{name} is set to 1 replica."),
@@ -84,6 +92,8 @@ impl SpecChange {
                 format!("The variables of {name} are saved. It restarts if they have changed.")
             }
             Self::Label(ROUTE_LABEL, _) => format!("The address of {name} is saved."),
+            Self::ClosePorts => format!("No port of {name} leads past its sign-in now."),
+            Self::Label(SIGN_IN_LABEL | REACH_LABEL, _) => crate::port_notes::saved(spec),
             Self::Label(..) => format!("The setting of {name} is saved."),
         }
     }
@@ -171,7 +181,7 @@ async fn change_service(engine: &ApiClient, path: &str, wanted: &SpecChange) -> 
         wanted.apply(spec).map(|()| owner_settings::note(&before, spec))
     };
     let spec = Box::pin(engine.try_change(path, change)).await?;
-    Ok(wanted.done(&spec.name))
+    Ok(wanted.done(&spec))
 }
 
 pub(super) async fn on_container(context: &Context, id: &str, form: &Fields) -> Result<Reply, Refusal> {

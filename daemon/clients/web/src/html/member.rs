@@ -249,7 +249,7 @@ fn service_settings(view: &View<'_>, service: &Service, target: Target<'_>) -> M
             (target.line(&id("sign-in"), &check_box("Ask for the password for apps at this address", "value", label(spec::SIGN_IN_LABEL) == "true"), ("sign-in", "Save")))
             @if view.is_admin() {
                 @let is_open = label(spec::owner_settings::REACH_LABEL) == "internet";
-                (target.line(&id("reach"), &check_box("Answer the whole internet at this address, not only the home and its devices", "value", is_open), ("reach", "Save")))
+                (target.line(&id("reach"), &check_box(&crate::port_notes::reach_label(&service.spec), "value", is_open), ("reach", "Save")))
             }
         }
         // One line cannot hold a value with line breaks.

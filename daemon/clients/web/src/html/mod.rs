@@ -13,6 +13,7 @@ mod boards;
 mod conditions;
 pub(crate) mod devices;
 mod difference;
+mod entrances;
 pub(crate) mod file;
 pub(crate) mod files;
 mod forms;

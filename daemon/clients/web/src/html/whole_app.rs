@@ -41,6 +41,7 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
                 @if !status.risks.is_empty() && status.containers.is_empty() { (protection(target, &status)) }
             }
         }
+        (super::entrances::card(view, &status))
     }
 }
 

@@ -2,8 +2,9 @@
 
 use crate::{ClusterView, remote};
 use model::settings::{DNS_UPSTREAM, FLOATING_ADDRESS, ROUTES_PASSWORD};
-use model::{Condition, ConditionKind, Subject, first_names};
+use model::{Condition, ConditionKind, Subject, SubjectKind, first_names};
 use state::View;
+use std::collections::BTreeMap;
 
 pub(super) fn conditions(cluster: &ClusterView) -> impl Iterator<Item = Condition> {
     let found = [of_address, of_record, of_password].map(|find| find(&cluster.view));
@@ -11,6 +12,25 @@ pub(super) fn conditions(cluster: &ClusterView) -> impl Iterator<Item = Conditio
         .into_iter()
         .flatten()
         .map(|condition| condition.about(Subject::cluster()))
+        .chain(of_bypasses(&cluster.view))
+}
+
+fn of_bypasses(view: &View) -> Vec<Condition> {
+    let mut by_app: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for service in view
+        .services()
+        .filter(|service| service.spec.labels.contains_key(spec::SIGN_IN_LABEL))
+    {
+        for bypass in plan::entrances(view, service).iter().filter(|one| one.is_bypass) {
+            by_app.entry(service.app()).or_default().push(bypass.title());
+        }
+    }
+    let condition = |(app, ways): (&str, Vec<String>)| {
+        Condition::new(ConditionKind::SignInBypassed, format!("it answers without its sign-in at {}", first_names(&ways)))
+            .about(Subject::new(SubjectKind::App, app, ""))
+            .advise("close the port on the app's page, or remove the port or network from the app: routes need neither")
+    };
+    by_app.into_iter().map(condition).collect()
 }
 
 fn of_address(view: &View) -> Option<Condition> {

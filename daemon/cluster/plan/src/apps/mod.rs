@@ -2,10 +2,12 @@
 
 pub(crate) mod anonymous;
 pub(crate) mod data;
+mod entrances;
 pub(crate) mod left_out;
 pub(crate) mod moment;
 mod status;
 
+pub use entrances::entrances;
 pub use status::app_statuses;
 pub(crate) use status::{lost_boards, status};
 

@@ -32,10 +32,17 @@ pub fn app_statuses(
     }
     let wanted = members.iter().filter(|(name, _)| is_wanted(name));
     wanted
-        .map(|(name, members)| status(&draft, name, versions.remove(name), members))
+        .map(|(name, members)| AppStatus {
+            entrances: members
+                .iter()
+                .flat_map(|member| super::entrances(view, member))
+                .collect(),
+            ..status(&draft, name, versions.remove(name), members)
+        })
         .collect()
 }
 
+/// The status without the entrances, which no rule of the planner reads.
 pub(crate) fn status(
     draft: &Draft<'_>,
     name: &str,
@@ -82,6 +89,7 @@ pub(crate) fn status(
             .count(),
         containers,
         container_services,
+        entrances: Vec::new(),
         volumes: volumes(draft, &data),
         risks,
         lacks_managers: managers.filter(|node| !is_gone(draft, &node.id)).count() < SAFE_MANAGERS,

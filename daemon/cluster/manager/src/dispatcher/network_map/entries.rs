@@ -259,7 +259,7 @@ fn hostname(task: &Task, board: &Node) -> Option<String> {
 }
 
 fn mesh_ports(service: &Service) -> impl Iterator<Item = PublishedPort> {
-    let reach = LazyCell::new(|| spec::LabelOptions::checked(&service.spec.labels).reach);
+    let reach = LazyCell::new(|| spec::PortExposure::of(&service.spec).reach);
     let ports = service.endpoint.ports.iter().flatten();
     ports
         .filter(|port| port.is_of_mesh())
