@@ -196,8 +196,11 @@ pub const SECOND_TIER: [&Part; 36] = [
         paths: &[
             OUTSIDE,
             &[
+                "daemon/cluster/plan/src/apps/entrances.rs",
+                "daemon/cluster/plan/src/review/exposure.rs",
                 "daemon/network/acme",
                 "daemon/network/proxy",
+                "daemon/spec/src/port_exposure.rs",
                 "tests/e2e/tests/outside.rs",
             ],
         ],

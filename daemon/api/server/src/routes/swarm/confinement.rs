@@ -4,7 +4,7 @@ use crate::Error;
 use crate::roles::Client;
 use crate::state::ApiState;
 use model::{AccessRole, ContainerSpec, Labels, SecretId, ServiceSpec};
-use spec::{CONFINED, LabelOptions, ReservedVolume, is_confined, is_privileged};
+use spec::{CONFINED, ReservedVolume, is_confined, is_privileged};
 
 /// Checks a spec that a client sends, and sets its mark. `old`: the spec that it replaces.
 pub(crate) async fn admit(
@@ -17,7 +17,6 @@ pub(crate) async fn admit(
     if client.role == AccessRole::Admin {
         return Ok(());
     }
-    check_reach(client, spec, old)?;
     check_access(state, client, spec).await?;
     match old.is_none_or(|old| redefines(old, spec)) {
         true => check_volumes(state, spec).await,
@@ -35,33 +34,12 @@ pub(crate) async fn admit_rollback(
     if client.role == AccessRole::Admin {
         return Ok(());
     }
-    check_reach(client, previous, Some(current))?;
     check_access(state, client, previous).await?;
     // The role may undo its own change, but must not bring back a volume that an administrator has taken away.
     match !is_confined(&current.labels) && redefines(current, previous) {
         true => check_volumes(state, previous).await,
         false => Ok(()),
     }
-}
-
-/// Refuses to open a service to the internet, or to open it further. The role may change a service that an administrator has opened.
-fn check_reach(client: &Client, spec: &ServiceSpec, old: Option<&ServiceSpec>) -> Result<(), Error> {
-    let (new, old) = (
-        LabelOptions::checked(&spec.labels),
-        old.map(|old| LabelOptions::checked(&old.labels)),
-    );
-    let is_as_guarded =
-        |old: &LabelOptions| new.sign_in && new.open_paths.iter().all(|path| old.open_paths.contains(path));
-    let change = match old.filter(|old| !old.reach.is_lan()) {
-        _ if new.reach.is_lan() => return Ok(()),
-        None => "bramble.reach=internet",
-        Some(old) if old.sign_in && !is_as_guarded(&old) => "this change of bramble.sign_in",
-        Some(_) => return Ok(()),
-    };
-    Err(Error::Forbidden(format!(
-        "access denied: {change} opens a service to the internet. That needs the role admin, and you have the role {}",
-        client.role
-    )))
 }
 
 /// Sets the mark by the role and the stored spec alone. Scaling or restarting a service leaves the mark as it is, whoever asks.
@@ -227,30 +205,6 @@ mod tests {
             ("nas", false),
         ] {
             assert_eq!(may_expand_to(template, "nas-1"), expected, "{template}");
-        }
-    }
-
-    #[test]
-    fn deploy_cannot_weaken_the_sign_in_of_an_open_route() {
-        let labelled = |labels: Value| spec(false, "wiki", &json!({ "Labels": labels }));
-        let open = |sign_in: &str| json!({ "bramble.route": "wiki", "bramble.reach": "internet", "bramble.sign_in": sign_in });
-        let (mut with_exception, guarded) = (open("true"), labelled(open("true")));
-        with_exception["bramble.sign_in.except"] = "/api".into();
-        let client = Client {
-            role: Deploy,
-            ..Client::local()
-        };
-        for (labels, is_allowed) in [
-            (open("true"), true),
-            (open("false"), false),
-            (with_exception, false),
-            (json!({ "bramble.route": "wiki" }), true),
-        ] {
-            assert_eq!(
-                check_reach(&client, &labelled(labels.clone()), Some(&guarded)).is_ok(),
-                is_allowed,
-                "{labels}"
-            );
         }
     }
 }
