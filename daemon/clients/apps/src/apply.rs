@@ -3,8 +3,7 @@
 use crate::api;
 use crate::check::Check;
 use crate::plan::{Action, Kind};
-use crate::versions::{self, MAX_VERSIONS};
-use crate::{APP_LABEL, cluster, deployment, secrets};
+use crate::{APP_LABEL, cluster, deployment, secrets, versions};
 use client::ApiClient;
 use model::errdefs::Error;
 use serde_json::Value as Json;
@@ -21,8 +20,8 @@ pub async fn apply(api: &ApiClient, check: &Check) -> Result<u32, Error> {
         let first = check.problems.first().map(ToString::to_string);
         return Err(Error::Invalid(first.unwrap_or_default()));
     }
-    if let Some(newest) = cluster.versions.first().filter(|_| !check.changes_anything()) {
-        return Ok(newest.number);
+    if let Some(current) = cluster.current_version().filter(|_| !check.changes_anything()) {
+        return Ok(current.number);
     }
     let deployment = deployment::of(check)?;
     api.call(management::api::deploy(&deployment)).await?;
@@ -33,7 +32,11 @@ pub async fn apply(api: &ApiClient, check: &Check) -> Result<u32, Error> {
 /// Removes old versions, and the objects that neither a version nor the rollback of a service needs.
 async fn tidy(api: &ApiClient, check: &Check) {
     let (app, cluster) = (check.name.as_str(), &check.cluster);
-    let older: Vec<&versions::Version> = cluster.versions.iter().take(MAX_VERSIONS - 1).collect();
+    let status = crate::status(api, app).await;
+    let may_go_back = status.map_or(true, |status| {
+        status.is_some_and(|status| status.update.is_some())
+    });
+    let older = versions::retained(&cluster.versions);
     let mut needed: BTreeSet<&str> = check.wanted.configs.keys().map(String::as_str).collect();
     needed.extend(
         older
@@ -69,8 +72,10 @@ async fn tidy(api: &ApiClient, check: &Check) {
             && !is_recent
             && !needed.contains(cluster::name(object))
     };
+    // An update's way back needs the networks.
     let mut unused: Vec<(&str, &str)> = check
         .steps(Kind::Network, Action::Remove)
+        .filter(|_| !may_go_back)
         .map(|name| ("networks", name.as_str()))
         .collect();
     unused.extend(

@@ -14,6 +14,7 @@ use crate::translate::{Wanted, translate};
 use crate::variables::{self, Variable};
 use crate::{data, lines, names, paths, secrets, text};
 use client::ApiClient;
+use management::{Consequence, ConsequenceKind, Verdict};
 use model::Hidden;
 use model::errdefs::Error;
 use std::collections::BTreeSet;
@@ -46,6 +47,9 @@ pub struct Check {
     pub can_keep_volumes: bool,
     /// The volumes and folders with the app's data that it would no longer mount.
     abandoned: Vec<String>,
+    /// The leader's review; none from a leader of an earlier release.
+    pub(crate) consequences: Option<Vec<Consequence>>,
+    pub(crate) choices: Choices,
     pub(crate) wanted: Wanted,
     pub(crate) kept: Kept,
     pub(crate) cluster: Cluster,
@@ -56,10 +60,19 @@ pub struct Check {
 pub struct Choices {
     /// The number of the version whose source is checked, if the app goes back to it.
     pub goes_back_to: Option<u32>,
-    /// True if the file comes from the cluster, where any user with the role deploy can store one. Going back implies this.
-    pub is_stored: bool,
+    /// The number of the stored version that the file comes from. Any user with the role deploy can store one. Going back implies this.
+    pub based_on: Option<u32>,
+    /// True if new images may meet the app's data without a backup.
+    pub skips_backup: bool,
     /// True if a volume with files stays in use where the file would put a new one.
     pub keeps_volumes: bool,
+}
+
+impl Choices {
+    /// The number of the stored version that the source comes from, by either way.
+    pub fn base(&self) -> Option<u32> {
+        self.goes_back_to.or(self.based_on)
+    }
 }
 
 /// A file that a compose file names.
@@ -109,9 +122,10 @@ pub async fn check_with(
 ) -> Result<Check, Error> {
     let mut check = Box::new(Check {
         source,
+        choices,
         ..Check::default()
     });
-    Box::pin(check.run(api, loader, name.trim(), choices)).await?;
+    Box::pin(check.run(api, loader, name.trim())).await?;
     check
         .problems
         .sort_by_key(|problem| (problem.severity, problem.line));
@@ -163,21 +177,50 @@ impl Check {
         chosen.map(|step| &step.name)
     }
 
-    /// The problems that the user has to agree to.
+    /// The problems that even a script has to agree to.
     pub fn questions(&self) -> impl Iterator<Item = &Problem> {
         self.problems
             .iter()
             .filter(|problem| problem.severity == Severity::Question)
     }
 
+    /// The problems that a person has to agree to.
+    pub fn risks(&self) -> impl Iterator<Item = &Problem> {
+        self.problems.iter().filter(|problem| problem.is_risk())
+    }
+
+    /// True if the leader saves the app's data before new images start.
+    pub fn is_update(&self) -> bool {
+        self.consequences
+            .iter()
+            .flatten()
+            .any(|one| one.verdict == Verdict::Update)
+    }
+
+    /// Lets the update go without its backup.
+    pub fn skip_backup(&mut self) {
+        self.choices.skips_backup = true;
+    }
+
     /// A text that two checks share only if they follow the same version, and have the same plan and questions.
     pub fn fingerprint(&self) -> String {
-        let questions: Vec<&str> = self.questions().map(|question| question.text.as_str()).collect();
+        let questions: Vec<&str> = self.risks().map(|question| question.text.as_str()).collect();
         names::short_hash(format!("{:?}", (self.cluster.next_version(), &self.plan, questions)).as_bytes())
     }
 
-    /// The volumes that the app's services write to now.
-    pub fn written_volumes(&self) -> BTreeSet<String> {
+    /// The volumes that the app writes to, if new images may meet them without the leader's backup, as under a manager of 04db3721. The
+    /// upgrade of a ready app promises a backup, so its client saves these volumes.
+    pub fn unprotected_volumes(&self) -> BTreeSet<String> {
+        let is_covered =
+            |one: &Consequence| one.kind != ConsequenceKind::NewImage || one.verdict == Verdict::Update;
+        if !self.changes_anything()
+            || self
+                .consequences
+                .as_ref()
+                .is_some_and(|all| all.iter().all(is_covered))
+        {
+            return BTreeSet::new();
+        }
         let places = data::places(&self.name, &self.cluster).into_values();
         places
             .flat_map(|places| places.into_values())
@@ -185,7 +228,7 @@ impl Check {
             .collect()
     }
 
-    /// Those of [`Self::written_volumes`] that have no backup from this time or later.
+    /// Those of [`Self::unprotected_volumes`] that have no backup from this time or later.
     pub fn volumes_unsaved_since(&self, since: model::Timestamp) -> Vec<String> {
         let known = self.cluster.status.iter().flat_map(|status| &status.volumes);
         let is_saved = |name: &String| {
@@ -200,7 +243,7 @@ impl Check {
         // The status leaves out caches.
         let matters =
             |name: &String| self.cluster.status.is_none() || known.clone().any(|volume| volume.name == *name);
-        self.written_volumes()
+        self.unprotected_volumes()
             .into_iter()
             .filter(|name| matters(name) && !is_saved(name))
             .collect()
@@ -219,20 +262,14 @@ impl Check {
         self.problems.insert(0, Problem::error(None, text));
     }
 
-    /// True if a deployment would change an object, or store another source than the newest.
+    /// True if a deployment would change an object, or store another source than the current one.
     pub fn changes_anything(&self) -> bool {
-        let newest = self.cluster.versions.first();
+        let current = self.cluster.current_version();
         self.plan.iter().any(|step| step.action != Action::Keep)
-            || newest.is_none_or(|newest| newest.source != self.kept.source)
+            || current.is_none_or(|current| current.source != self.kept.source)
     }
 
-    async fn run(
-        &mut self,
-        api: &ApiClient,
-        loader: &Loader,
-        name: &str,
-        choices: Choices,
-    ) -> Result<(), Error> {
+    async fn run(&mut self, api: &ApiClient, loader: &Loader, name: &str) -> Result<(), Error> {
         self.name = if name.is_empty() {
             name_in(&self.source.file).unwrap_or_default()
         } else {
@@ -259,8 +296,8 @@ impl Check {
         let is_complete = self.source.files.contains_key(DOT_ENV);
         self.problems
             .extend(load::read_dot_env(loader, &mut self.source).await?);
-        if let Some(newest) = self.cluster.versions.first() {
-            secrets::inherit(&mut self.source, &newest.source, is_complete);
+        if let Some(current) = self.cluster.current_version() {
+            secrets::inherit(&mut self.source, &current.source, is_complete);
         }
         self.problems.extend(load::obey_settings(&mut self.source));
         let loaded = self.load(loader, &app).await?;
@@ -269,7 +306,7 @@ impl Check {
             return Ok(());
         }
         self.profiles = load::profiles(loader, &app, &self.source).await?;
-        Box::pin(self.make_plan(api, &app, choices)).await
+        Box::pin(self.make_plan(api, &app)).await
     }
 
     /// Loads and translates the source, until each of its values is as secret as it can be.

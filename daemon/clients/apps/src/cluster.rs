@@ -122,6 +122,10 @@ impl Cluster {
             .filter(move |service| service.spec.stack() == Some(app))
     }
 
+    pub fn current_version(&self) -> Option<&Version> {
+        Version::current(&self.versions)
+    }
+
     /// The number of the next version.
     pub fn next_version(&self) -> u32 {
         self.configs

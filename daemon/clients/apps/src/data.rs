@@ -1,9 +1,8 @@
 //! Whether each program of an app keeps its files, and how it can. Pure.
 
 use crate::cluster::Cluster;
-use crate::lines;
-use crate::problem::{Problem, Severity};
 use crate::translate::{Wanted, WantedService};
+use management::{Consequence, ConsequenceKind, Verdict};
 use model::NodeState;
 use spec::{DataPlaces, OtherData};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +18,7 @@ pub(crate) fn places(app: &str, cluster: &Cluster) -> Places {
     let running: Places = running
         .map(|service| (service.spec.name.clone(), spec::data_places(&service.spec)))
         .collect();
-    let Some(last) = cluster.versions.first().filter(|_| running.is_empty()) else {
+    let Some(last) = cluster.current_version().filter(|_| running.is_empty()) else {
         return running;
     };
     // A board that is down lists no volumes.
@@ -98,29 +97,49 @@ pub(crate) fn abandoned(before: &Places, wanted: &Wanted) -> Vec<String> {
     written.difference(&mounted(wanted)).cloned().collect()
 }
 
-/// A question for each program that would get other files, and for each volume that would get a second writer.
-pub(crate) fn questions(file: &str, before: &Places, wanted: &Wanted, cluster: &Cluster) -> Vec<Problem> {
-    let (mut questions, mut unnamed) = (Vec::new(), abandoned(before, wanted));
-    let mut ask = |WantedService { key, .. }: &WantedService, (at, needle): (&str, &str), text: &str| {
-        let line = lines::of_key(file, &["services", key, at], needle);
-        questions.push(Problem::new(Severity::Question, line, format!("{key}: {text}.")));
+/// The places that are in no spec, and that the leader has not `named`: those of a removed app, and running tasks' anonymous volumes.
+pub(crate) fn unseen(before: &Places, named: &[Consequence], cluster: &Cluster) -> Places {
+    let is_named = |source: &str| {
+        named.iter().any(|one| {
+            matches!(
+                one.kind,
+                ConsequenceKind::OtherData | ConsequenceKind::AbandonedData
+            ) && one.text.contains(source)
+        })
     };
+    let mut all = before.clone();
+    for (service, places) in &mut all {
+        let in_spec = cluster
+            .service(service)
+            .map(|service| spec::data_places(&service.spec))
+            .unwrap_or_default();
+        places.retain(|target, source| !in_spec.contains_key(target) && !is_named(source));
+    }
+    all
+}
+
+/// A question for each of these places whose files a program would no longer find.
+pub(crate) fn left_behind(before: &Places, wanted: &Wanted) -> Vec<Consequence> {
+    let (mut questions, mut unnamed) = (Vec::new(), abandoned(before, wanted));
     for (service, change) in changes(before, wanted) {
         unnamed.retain(|source| *source != change.before);
-        ask(service, ("volumes", &change.target), &change.to_string());
+        questions.push(Consequence {
+            kind: ConsequenceKind::OtherData,
+            verdict: Verdict::Question,
+            service: Some(service.spec.name.clone()),
+            text: change.to_string(),
+            subject: change.target,
+        });
     }
-    for service in &wanted.services {
-        let current = cluster.service(&service.spec.name).map(|current| &current.spec);
-        if let Some(text) = spec::new_writers(current, &service.spec) {
-            ask(service, ("deploy", "replicas"), &text);
-        }
-    }
-    questions.extend(unnamed.iter().map(|source| {
-        let text = format!(
-            "The app no longer uses the {}. Its files stay there.",
-            spec::data_title(source)
-        );
-        Problem::new(Severity::Question, None, text)
+    questions.extend(unnamed.into_iter().map(|source| Consequence {
+        kind: ConsequenceKind::AbandonedData,
+        verdict: Verdict::Question,
+        service: None,
+        text: format!(
+            "The app no longer uses the {}. Its files stay there",
+            spec::data_title(&source)
+        ),
+        subject: source,
     }));
     questions
 }

@@ -5,7 +5,7 @@ use crate::check::Check;
 use crate::images::Pinned;
 use crate::plan::{Action, Kind};
 use crate::versions::{self, Record};
-use management::{DeployedService, Deployment, ServiceRevision};
+use management::{Consequence, DeployedService, Deployment, ServiceRevision};
 use model::errdefs::Error;
 use model::{Service, ServiceSpec};
 use serde::de::DeserializeOwned;
@@ -15,7 +15,7 @@ fn typed<T: DeserializeOwned>(spec: Json) -> Result<T, Error> {
     serde_json::from_value(spec).map_err(Error::internal)
 }
 
-fn revision(service: &Service) -> ServiceRevision {
+pub(crate) fn revision(service: &Service) -> ServiceRevision {
     ServiceRevision {
         id: service.id.clone(),
         version: service.meta.version,
@@ -49,6 +49,16 @@ pub(crate) fn of(check: &Check) -> Result<Deployment, Error> {
         networks: networks.collect(),
         removed: removed.map(revision).collect(),
         services: Vec::new(),
+        based_on: check.choices.base(),
+        agreed: Some(
+            check
+                .consequences
+                .iter()
+                .flatten()
+                .map(Consequence::key)
+                .collect(),
+        ),
+        skips_backup: check.choices.skips_backup,
     };
     let mode = |spec: &ServiceSpec| (spec.is_job(), spec.is_global());
     for spec in wanted.services.iter().map(|service| &service.spec) {
@@ -79,8 +89,7 @@ fn record(check: &Check) -> Record {
         .cluster
         .services_of(&check.name)
         .map(|service| &service.spec);
-    let replaced =
-        current.filter(|old| !wanted().any(|new| new.name == old.name && new.image() == old.image()));
+    let replaced = current.filter(|old| !wanted().any(|new| new.image() == old.image()));
     let data = wanted().map(|spec| (spec.name.clone(), spec::data_places(spec)));
     Record {
         replaced_images: replaced.map(|old| (old.name.clone(), Pinned::of(old))).collect(),

@@ -44,13 +44,36 @@ fn set(spec: &mut ServiceSpec, image: String, platforms: Option<Vec<Platform>>) 
     }
 }
 
+/// The repository, tag and digest of an image, however its name is spelled.
+type Identity = (String, String, Option<String>);
+
+fn identity(name: &str) -> Identity {
+    let image = Reference::lenient(name);
+    let repository = image.familiar_name();
+    (
+        repository,
+        image.tag.unwrap_or_else(|| "latest".to_owned()),
+        image.digest,
+    )
+}
+
 /// True if a service's image is the one that the file names.
 fn is_same(wanted: &str, current: &str) -> bool {
-    let (wanted, current) = (Reference::lenient(wanted), Reference::lenient(current));
-    let tag = |image: &Reference| image.tag.clone().unwrap_or_else(|| "latest".to_owned());
-    wanted.familiar_name() == current.familiar_name()
-        && tag(&wanted) == tag(&current)
-        && (wanted.digest.is_none() || wanted.digest == current.digest)
+    let ((repository, tag, digest), current) = (identity(wanted), identity(current));
+    repository == current.0 && tag == current.1 && (digest.is_none() || digest == current.2)
+}
+
+/// The image that an app has for a service's tag: an edit is no update, nor is a new service or a second installation.
+fn known(app: &str, cluster: &Cluster, wanted: &ServiceSpec) -> Option<Pinned> {
+    let mut members: Vec<&ServiceSpec> = cluster.services_of(app).map(|service| &service.spec).collect();
+    members.sort_by_key(|spec| (spec.name != wanted.name, !spec.image().contains('@')));
+    let recorded = cluster.status.iter().flat_map(|status| &status.app.images);
+    let recorded = recorded.filter(|one| one.image.contains('@')).map(|one| Pinned {
+        image: one.image.clone(),
+        platforms: one.platforms.clone(),
+    });
+    let mut all = members.into_iter().map(Pinned::of).chain(recorded);
+    all.find(|pinned| is_same(wanted.image(), &pinned.image))
 }
 
 async fn find(api: &ApiClient, name: &str) -> Result<Json, Error> {
@@ -58,27 +81,22 @@ async fn find(api: &ApiClient, name: &str) -> Result<Json, Error> {
     found.unwrap_or_else(|_| Err(Error::Unavailable("no answer".to_owned())))
 }
 
-/// A service keeps its image as long as the file names the same tag: an edit is no update.
+/// `same`: the app's image of the service's tag. `answers`: those of the registries, for the tags that are new or always pulled.
 async fn pin_one(
     api: &ApiClient,
     cluster: &Cluster,
     service: &mut WantedService,
+    same: Option<Pinned>,
+    answers: &BTreeMap<Identity, Result<Json, Error>>,
 ) -> Option<(Severity, String)> {
     let (name, current) = (
         service.spec.image().to_owned(),
         cluster.service(&service.spec.name),
     );
-    let same = current
-        .map(|current| &current.spec)
-        .filter(|current| is_same(&name, current.image()));
-    if let Some(current) = same {
-        let Pinned { image, platforms } = Pinned::of(current);
+    if let Some(Pinned { image, platforms }) = same.clone() {
         set(&mut service.spec, image, platforms);
-        if !service.always_pulls {
-            return None;
-        }
     }
-    let found = match find(api, &name).await {
+    let found = match answers.get(&identity(&name))? {
         Ok(found) => found,
         Err(error) if error.status() == 404 && same.is_none() => {
             // A running service would be stopped for an image that may never come.
@@ -141,33 +159,46 @@ async fn pin_one(
 pub(crate) fn go_back(services: &mut [WantedService], earlier: &BTreeMap<String, Pinned>) {
     for service in services {
         service.always_pulls = false;
-        let pinned = earlier.get(&service.spec.name);
+        let mut candidates = earlier
+            .get(&service.spec.name)
+            .into_iter()
+            .chain(earlier.values());
         let fits =
             |pinned: &&Pinned| pinned.image.contains('@') && is_same(service.spec.image(), &pinned.image);
-        if let Some(Pinned { image, platforms }) = pinned.filter(fits).cloned() {
+        if let Some(Pinned { image, platforms }) = candidates.find(fits).cloned() {
             set(&mut service.spec, image, platforms);
         }
     }
 }
 
+/// Each tag is resolved once, so that a program and its worker get one digest.
 pub(crate) async fn pin(
     api: &ApiClient,
+    app: &str,
     cluster: &Cluster,
     file: &str,
     services: &mut [WantedService],
 ) -> Vec<Problem> {
+    let mut names: Vec<String> = services
+        .iter()
+        .filter(|service| service.always_pulls || known(app, cluster, &service.spec).is_none())
+        .map(|service| service.spec.image().to_owned())
+        .collect();
+    names.sort_by_cached_key(|name| identity(name));
+    names.dedup_by_key(|name| identity(name));
+    let mut answers = BTreeMap::new();
+    for some in names.chunks(AT_ONCE) {
+        let questions: Vec<_> = some.iter().map(|name| find(api, name)).collect();
+        let found = join_all(questions).await;
+        answers.extend(some.iter().map(|name| identity(name)).zip(found));
+    }
     let mut problems = Vec::new();
-    for some in services.chunks_mut(AT_ONCE) {
-        let questions: Vec<_> = some
-            .iter_mut()
-            .map(|service| pin_one(api, cluster, service))
-            .collect();
-        let answers = join_all(questions).await;
-        for (WantedService { key, .. }, answer) in some.iter().zip(answers) {
+    for service in services {
+        let same = known(app, cluster, &service.spec);
+        if let Some((severity, text)) = pin_one(api, cluster, service, same, &answers).await {
+            let key = &service.key;
             let line = lines::of_key(file, &["services", key, "image"], "");
-            problems.extend(
-                answer.map(|(severity, text)| Problem::new(severity, line, format!("{key}: {text}"))),
-            );
+            problems.push(Problem::new(severity, line, format!("{key}: {text}")));
         }
     }
     problems
@@ -176,6 +207,63 @@ pub(crate) async fn pin(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+    fn spec(name: &str, image: &str) -> ServiceSpec {
+        let spec = json!({
+            "Name": name,
+            "Labels": { "com.docker.stack.namespace": "a" },
+            "TaskTemplate": { "ContainerSpec": { "Image": image } },
+        });
+        serde_json::from_value(spec).unwrap()
+    }
+
+    /// The digests of two services with one tag, from a registry whose tag moves at each request.
+    async fn digests(cluster: &Cluster, always_pulls: bool) -> [String; 2] {
+        let count = Arc::new(AtomicUsize::new(0));
+        let answer = move || {
+            let digest = format!("sha256:{}", count.fetch_add(1, Relaxed));
+            std::future::ready(json!({ "Descriptor": { "digest": digest } }).to_string())
+        };
+        let api = ApiClient::in_process(
+            axum::Router::new().fallback(answer),
+            model::AccessRole::View,
+            "a test",
+        );
+        let mut services = [("web", "shop", false), ("worker", "shop:latest", always_pulls)].map(
+            |(key, image, always_pulls)| WantedService {
+                key: key.to_owned(),
+                spec: spec(key, image),
+                always_pulls,
+            },
+        );
+        Box::pin(pin(&api, "a", cluster, "", &mut services)).await;
+        services.map(|service| identity(service.spec.image()).2.unwrap())
+    }
+
+    #[tokio::test]
+    async fn an_app_has_one_digest_for_each_tag() {
+        let mut cluster = Cluster::default();
+        assert_eq!(digests(&cluster, false).await, ["sha256:0"; 2]);
+        cluster
+            .status
+            .get_or_insert_default()
+            .app
+            .images
+            .push(management::AppImage {
+                image: "shop:latest@sha256:a".to_owned(),
+                ..management::AppImage::default()
+            });
+        assert_eq!(digests(&cluster, false).await, ["sha256:a"; 2]);
+        cluster.services.push(model::Service {
+            spec: spec("renamed", "shop:latest@sha256:b"),
+            ..model::Service::default()
+        });
+        assert_eq!(digests(&cluster, false).await, ["sha256:b"; 2]);
+        assert_eq!(digests(&cluster, true).await, ["sha256:0"; 2]);
+    }
 
     #[test]
     fn an_image_stays_while_the_file_names_its_tag() {

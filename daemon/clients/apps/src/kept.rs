@@ -89,9 +89,8 @@ pub(crate) async fn keep(
         let name = match given.map(|bytes| BASE64_STANDARD.encode(bytes)) {
             None => kept.existing(app, cluster, key, &field),
             Some(data) => match cluster
-                .versions
-                .first()
-                .and_then(|newest| name_in(&newest.source, &field))
+                .current_version()
+                .and_then(|current| name_in(&current.source, &field))
             {
                 Some(name) if has_value(api, cluster, name, &data).await? => name.clone(),
                 _ => kept.add(app, cluster, key, data),

@@ -2,11 +2,11 @@
 
 use crate::APP_LABEL;
 use crate::api::{self, text};
-use crate::{cluster, status, versions};
+use crate::{Outcome, cluster, status, versions};
 use client::ApiClient;
 use management::{APP_ORIGIN_LABEL, APP_VERSION_LABEL, AppStatus};
 use model::errdefs::Error;
-use model::{PROJECT_LABEL, Service};
+use model::{AppFailure, PROJECT_LABEL, Service};
 use serde_json::Value as Json;
 
 /// Services or containers that belong together.
@@ -16,7 +16,7 @@ pub struct App {
     pub name: String,
     /// The way in which it was deployed.
     pub kind: AppKind,
-    /// The number of its newest version.
+    /// The number of its current version.
     pub version: Option<u32>,
     /// The ready app that it is.
     pub origin: Option<String>,
@@ -52,6 +52,8 @@ pub struct Member {
     pub running: u64,
     /// The tasks that should.
     pub desired: u64,
+    /// Its failed update, until the owner restores the data or dismisses the warning.
+    pub failure: Option<AppFailure>,
 }
 
 /// The app with this name and kind, which is added if it is new.
@@ -84,6 +86,7 @@ pub fn group(services: &[Service]) -> Vec<App> {
         id,
         spec,
         service_status,
+        updates,
         ..
     } in services
     {
@@ -99,6 +102,7 @@ pub fn group(services: &[Service]) -> Vec<App> {
             image: without_digest(spec.image()),
             running: status.running_tasks + status.completed_tasks,
             desired: status.desired_tasks,
+            failure: updates.as_ref().and_then(|updates| updates.failure.clone()),
         });
     }
     sorted(apps)
@@ -121,12 +125,18 @@ pub async fn list(api: &ApiClient) -> Result<Vec<App>, Error> {
     let configs: Vec<Json> = api
         .get(&format!("/configs?{}", api::filter("label", APP_VERSION_LABEL)))
         .await?;
+    let statuses = status::query(api, None).await?;
     for config in &configs {
         let (Some(name), number) = (cluster::label(config, APP_LABEL), versions::number(config)) else {
             continue;
         };
         let app = entry(&mut apps, name, AppKind::Stack);
-        if number > app.version {
+        let status = statuses.iter().find(|status| status.app.name == name);
+        let rank = |number: u32| {
+            let outcome = status.and_then(|status| Outcome::of(&status.app, number));
+            (outcome != Some(Outcome::Undone), number)
+        };
+        if number.map(rank) > app.version.map(rank) {
             (app.version, app.origin) = (
                 number,
                 cluster::label(config, APP_ORIGIN_LABEL).map(str::to_owned),
@@ -144,9 +154,9 @@ pub async fn list(api: &ApiClient) -> Result<Vec<App>, Error> {
             image: without_digest(text(&container["Image"])),
             running: (container["State"] == "running").into(),
             desired: 1,
+            failure: None,
         });
     }
-    let statuses = status::query(api, None).await?;
     for app in &mut apps {
         app.status = statuses
             .iter()

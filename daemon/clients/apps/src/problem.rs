@@ -22,6 +22,8 @@ pub enum Severity {
     Error,
     /// The deployment can cost data or other apps' service, so the user has to agree to it.
     Question,
+    /// The deployment has a risk. A person is asked, and a script goes on.
+    Caution,
     /// The app will behave differently than under Compose.
     Warning,
     /// Good to know.
@@ -42,6 +44,11 @@ pub enum Field {
 }
 
 impl Problem {
+    /// True if a person has to agree to it.
+    pub fn is_risk(&self) -> bool {
+        matches!(self.severity, Severity::Question | Severity::Caution)
+    }
+
     /// A problem of the compose file.
     pub(crate) fn new(severity: Severity, line: Option<usize>, text: impl Into<String>) -> Self {
         Self {

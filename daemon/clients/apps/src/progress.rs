@@ -6,6 +6,7 @@ use client::ApiClient;
 use model::errdefs::Error;
 use model::{RestartCondition, STACK_LABEL, Service, Task, TaskState, Timestamp, UpdateState};
 use spec::LabelOptions;
+use std::time::Duration;
 
 /// The number of failed tasks after which a service is unlikely to start.
 const MAX_FAILURES: usize = 3;
@@ -26,6 +27,35 @@ pub struct Waiting {
 /// # Errors
 /// The API's error.
 pub async fn waiting(api: &ApiClient, name: &str) -> Result<Vec<Waiting>, Error> {
+    of_app(api, name, since_rollback).await
+}
+
+/// [`waiting`], and the services that were rolled back since the newest deployment: their running tasks are not those of that version.
+///
+/// # Errors
+/// The API's error.
+pub async fn waiting_after_deployment(api: &ApiClient, name: &str) -> Result<Vec<Waiting>, Error> {
+    of_app(api, name, |_, deployed_at| deployed_at).await
+}
+
+/// The failures that have led to a rollback are those of a spec that the service no longer has.
+fn since_rollback(service: &Service, deployed_at: Timestamp) -> Timestamp {
+    let rollback = service.update_status.as_ref().filter(|update| {
+        matches!(
+            update.state,
+            UpdateState::RollbackStarted | UpdateState::RollbackCompleted
+        )
+    });
+    let after = rollback.and_then(|update| update.started_at?.checked_add(Duration::from_nanos(1)).ok());
+    after.unwrap_or_default().max(deployed_at)
+}
+
+/// `since` gives the time from which a service's failures count.
+async fn of_app(
+    api: &ApiClient,
+    name: &str,
+    since: fn(&Service, Timestamp) -> Timestamp,
+) -> Result<Vec<Waiting>, Error> {
     let query = api::filter("label", &format!("{STACK_LABEL}={name}"));
     if crate::status(api, name)
         .await?
@@ -33,7 +63,7 @@ pub async fn waiting(api: &ApiClient, name: &str) -> Result<Vec<Waiting>, Error>
     {
         return Ok(Vec::new());
     }
-    let since = versions(api, name)
+    let deployed_at = versions(api, name)
         .await?
         .first()
         .map(|newest| newest.created_at)
@@ -46,12 +76,12 @@ pub async fn waiting(api: &ApiClient, name: &str) -> Result<Vec<Waiting>, Error>
         let tasks: Vec<Task> = api
             .get(&format!("/tasks?{}", api::filter("service", service.id.as_str())))
             .await?;
-        all.extend(of_service(&service, &tasks, since));
+        all.extend(of_service(&service, &tasks, since(&service, deployed_at)));
     }
     Ok(all)
 }
 
-/// `since`: the time of the deployment. Earlier failures don't count.
+/// Failures before `since` don't count.
 fn of_service(service: &Service, tasks: &[Task], since: Timestamp) -> Option<Waiting> {
     let (spec, template) = (&service.spec, &service.spec.task_template);
     let waiting = |reason, has_failed| {
@@ -150,5 +180,9 @@ mod tests {
             ..UpdateStatus::default()
         });
         assert_eq!(seen(&service, &running), Some(("failed at 11".to_owned(), true)));
+        assert_eq!(
+            of_service(&service, &running, since_rollback(&service, since)),
+            None
+        );
     }
 }

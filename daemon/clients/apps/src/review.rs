@@ -1,48 +1,183 @@
-//! Asks the leader whether it would accept a deployment from this user.
+//! Asks the leader for its review of a change, and turns the consequences into problems.
+//!
+//! A leader of 04db3721 names no consequences. The client then finds those that 04db3721 asks about.
 
 use crate::check::Check;
+use crate::data::{self, Places};
 use crate::problem::{Problem, Severity};
 use crate::{deployment, lines};
 use client::ApiClient;
-use management::DeploymentRemark;
+use management::{Consequence, ConsequenceKind, DeployedService, DeploymentReview, Verdict, api};
 use model::errdefs::Error;
+use model::{Service, ServiceSpec};
 
-/// The problems that the leader finds. `is_stored`: the source comes from the cluster, where a
-/// user with a lower role may have put it.
-pub(crate) async fn problems(api: &ApiClient, check: &Check, is_stored: bool) -> Result<Vec<Problem>, Error> {
-    let review = match api
-        .call(management::api::check_deployment(&deployment::of(check)?))
-        .await
-    {
-        Ok(review) => review,
+/// Adds the leader's review to a check. `before`: the places of the app's data.
+pub(crate) async fn add(api: &ApiClient, check: &mut Check, before: &Places) -> Result<(), Error> {
+    let review = match api.call(api::check_deployment(&deployment::of(check)?)).await {
         // A role that may not deploy still gets the plan.
-        Err(error) if error.status() == 403 => return Ok(Vec::new()),
-        Err(error) => return Err(error),
+        Err(error) if error.status() == 403 => DeploymentReview::default(),
+        review => review?,
     };
-    let problem = |severity, DeploymentRemark { service, text }: DeploymentRemark, end: &str| {
-        let mut wanted = check.wanted.services.iter();
-        let key = wanted
-            .find(|one| Some(&one.spec.name) == service.as_ref())
-            .map(|one| one.key.as_str());
-        let line = key.and_then(|key| lines::of_key(&check.source.file, &["services", key], ""));
-        let owner = key.map(|key| format!("{key}: ")).unwrap_or_default();
-        Problem::new(
-            severity,
-            line,
-            format!("{owner}{}{end}", text.trim_end_matches('.')),
-        )
+    let found = problems(check, &review, before);
+    check.problems.extend(found);
+    check.consequences = review.consequences;
+    Ok(())
+}
+
+fn problems(check: &Check, review: &DeploymentReview, before: &Places) -> Vec<Problem> {
+    let mut all = match &review.consequences {
+        Some(named) => {
+            let unseen = data::unseen(before, named, &check.cluster);
+            [named.clone(), data::left_behind(&unseen, &check.wanted)].concat()
+        }
+        None => without_leader(check, review, before),
     };
-    let refusal = review.refusal.map(|remark| problem(Severity::Error, remark, "."));
-    let access = review
-        .board_access
-        .into_iter()
-        .filter(|_| is_stored && refusal.is_none());
-    let access = access.map(|remark| {
-        problem(
-            Severity::Question,
-            remark,
-            " gives the service access to its board.",
-        )
+    if let Some(refusal) = &review.refusal
+        && !all
+            .iter()
+            .any(|one| one.verdict == Verdict::Refusal && refusal.text.contains(&one.text))
+    {
+        all.push(Consequence {
+            verdict: Verdict::Refusal,
+            service: refusal.service.clone(),
+            text: refusal.text.clone(),
+            ..Consequence::default()
+        });
+    }
+    all.iter().map(|one| problem(check, one)).collect()
+}
+
+fn without_leader(check: &Check, review: &DeploymentReview, before: &Places) -> Vec<Consequence> {
+    let mut all = data::left_behind(before, &check.wanted);
+    for spec in check.wanted.services.iter().map(|service| &service.spec) {
+        all.extend(second_writer(check.cluster.service(&spec.name), spec));
+    }
+    if check.choices.base().is_some() && review.refusal.is_none() {
+        all.extend(review.board_access.iter().map(|remark| Consequence {
+            kind: ConsequenceKind::BoardAccess,
+            verdict: Verdict::Question,
+            service: remark.service.clone(),
+            subject: String::new(),
+            text: format!("{} gives the service access to its board", remark.text),
+        }));
+    }
+    all
+}
+
+fn second_writer(current: Option<&Service>, spec: &ServiceSpec) -> Option<Consequence> {
+    Some(Consequence {
+        text: spec::new_writers(current.map(|current| &current.spec), spec)?,
+        kind: ConsequenceKind::SecondWriter,
+        verdict: Verdict::Question,
+        service: Some(spec.name.clone()),
+        subject: "replicas".to_owned(),
+    })
+}
+
+fn problem(check: &Check, consequence: &Consequence) -> Problem {
+    let name = consequence.service.as_deref();
+    let mut wanted = check.wanted.services.iter();
+    let key = wanted
+        .find(|one| Some(one.spec.name.as_str()) == name)
+        .map(|one| one.key.as_str());
+    // A subject may have a digest or the app's prefix, which the file lacks.
+    let section = match consequence.kind {
+        ConsequenceKind::NewImage => Some("image"),
+        ConsequenceKind::OtherData => Some("volumes"),
+        ConsequenceKind::SecondWriter => Some("deploy"),
+        _ => None,
+    };
+    let line = key.and_then(|key| {
+        let path: Vec<&str> = ["services", key].into_iter().chain(section).collect();
+        lines::of_key(&check.source.file, &path, &consequence.subject)
     });
-    Ok(access.chain(refusal.clone()).collect())
+    let severity = match consequence.verdict {
+        Verdict::Update => Severity::Note,
+        Verdict::Caution => Severity::Caution,
+        Verdict::Question => Severity::Question,
+        Verdict::Refusal => Severity::Error,
+    };
+    let text = consequence.text.trim_end_matches('.');
+    let text = match key.or(name) {
+        Some(owner) => format!("{owner}: {text}."),
+        None => format!("{text}."),
+    };
+    Problem::new(severity, line, text)
+}
+
+/// The consequences of giving a service this spec, or of creating a service. A refusal is left to the request that makes the change, whose
+/// error has a status and a reason.
+///
+/// # Errors
+/// The API's error.
+pub async fn review_service(
+    api: &ApiClient,
+    current: Option<&Service>,
+    spec: &ServiceSpec,
+) -> Result<Vec<Consequence>, Error> {
+    let call = api::review_service(&DeployedService {
+        replaces: current.map(deployment::revision),
+        spec: spec.clone(),
+    });
+    let review = match api.call(call).await {
+        // Unknown routes are for administrators, so other roles get 403.
+        Err(error) if matches!(error.status(), 403 | 404) => DeploymentReview::default(),
+        review => review?,
+    };
+    let named = review.consequences.filter(|_| review.refusal.is_none());
+    Ok(named.unwrap_or_else(|| Vec::from_iter(second_writer(current, spec))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::translate::WantedService;
+
+    /// The problems of a file that no longer mounts the volume `a_old` of a removed app.
+    fn shown(consequences: Option<Vec<Consequence>>) -> Vec<(Severity, Option<usize>)> {
+        let mut check = Check::default();
+        check.source.file = "services:\n  web:\n    image: shop:2\n    ports: [8200]\n".to_owned();
+        check.wanted.services.push(WantedService {
+            key: "web".to_owned(),
+            spec: ServiceSpec {
+                name: "a_web".to_owned(),
+                ..ServiceSpec::default()
+            },
+            always_pulls: false,
+        });
+        let before = Places::from([("a_db".to_owned(), [("/db".to_owned(), "a_old".to_owned())].into())]);
+        let review = DeploymentReview {
+            consequences,
+            ..DeploymentReview::default()
+        };
+        let found = problems(&check, &review, &before);
+        found.iter().map(|one| (one.severity, one.line)).collect()
+    }
+
+    #[test]
+    fn consequences_get_their_lines_and_are_asked_once_under_any_leader() {
+        let named = [
+            (ConsequenceKind::NewImage, Verdict::Update, "shop:2@sha256:1"),
+            (ConsequenceKind::SignInBypass, Verdict::Caution, "8200"),
+            (ConsequenceKind::AbandonedData, Verdict::Question, "a_old"),
+        ];
+        let named = named.map(|(kind, verdict, subject)| Consequence {
+            kind,
+            verdict,
+            service: Some("a_web".to_owned()),
+            subject: subject.to_owned(),
+            text: subject.to_owned(),
+        });
+        assert_eq!(
+            shown(Some(named.to_vec())),
+            [
+                (Severity::Note, Some(3)),
+                (Severity::Caution, Some(4)),
+                (Severity::Question, Some(2))
+            ]
+        );
+        for silent in [None, Some(Vec::new())] {
+            assert_eq!(shown(silent), [(Severity::Question, None)]);
+        }
+    }
 }

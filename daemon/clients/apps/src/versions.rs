@@ -3,10 +3,10 @@
 use crate::api::{self, text};
 use crate::images::Pinned;
 use crate::source::{Source, Value};
-use crate::{APP_LABEL, names};
+use crate::{APP_LABEL, cluster, names};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use client::ApiClient;
-use management::{APP_ORIGIN_LABEL, APP_VERSION_LABEL, AppStatus};
+use management::{APP_AUTHOR_LABEL, APP_ORIGIN_LABEL, APP_ROLE_LABEL, APP_VERSION_LABEL, AppStatus};
 use model::Timestamp;
 use model::errdefs::Error;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 /// The variable of ready apps that binds them to a board.
 const BOARD: &str = "BOARD";
 /// The number of versions that are kept.
-pub(crate) const MAX_VERSIONS: usize = 10;
+const MAX_VERSIONS: usize = 10;
 
 /// A source that was deployed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,8 +28,93 @@ pub struct Version {
     pub created_at: Timestamp,
     /// Its source.
     pub source: Source,
+    /// The user who deployed it, with the role. Earlier releases have recorded none.
+    pub author: Option<String>,
+    /// None while it starts, and if an earlier release has replaced it.
+    pub outcome: Option<Outcome>,
     #[serde(default)]
     pub(crate) record: Record,
+}
+
+/// The result of a version's deployment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    /// All its services have run.
+    Ran,
+    /// A service did not start.
+    Failed,
+    /// Its update has gone back, so the app has the services of an earlier version.
+    Undone,
+}
+
+impl Outcome {
+    /// The outcome of an app's version.
+    pub fn of(app: &management::App, number: u32) -> Option<Self> {
+        let found = app.outcomes.iter().find(|one| one.number == number)?;
+        Some(match (found.is_undone, found.has_run) {
+            (true, _) => Self::Undone,
+            (false, true) => Self::Ran,
+            (false, false) => Self::Failed,
+        })
+    }
+
+    /// Its word for people.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Ran => "ran",
+            Self::Failed => "failed",
+            Self::Undone => "undone",
+        }
+    }
+}
+
+/// Lists of versions have the newest first.
+impl Version {
+    /// True if its update has gone back.
+    pub fn is_undone(&self) -> bool {
+        self.outcome == Some(Outcome::Undone)
+    }
+
+    /// The version that the app's services come from. If all were undone, the newest is the only file to start from.
+    pub fn current(all: &[Self]) -> Option<&Self> {
+        all.iter().find(|version| !version.is_undone()).or(all.first())
+    }
+
+    /// The last version that ran before the newest, else the last that is not known to have failed. After an undone version this is the
+    /// current one, so that a rollback after a failed deployment never goes back twice.
+    pub fn rollback_target(all: &[Self]) -> Option<&Self> {
+        let with = |outcome| all.iter().skip(1).find(|version| version.outcome == outcome);
+        let restored = Self::current(all).filter(|current| current.outcome.is_none() && all[0].is_undone());
+        restored.or(with(Some(Outcome::Ran))).or(with(None))
+    }
+}
+
+/// The number of an app's newest version, if its update has gone back.
+pub fn undone_version(app: &management::App) -> Option<u32> {
+    let undone = app.outcomes.iter().filter(|one| one.is_undone);
+    let newest = app.deployed.as_ref().map(|version| version.number);
+    undone
+        .map(|one| one.number)
+        .max()
+        .filter(|number| Some(*number) >= newest)
+}
+
+/// The versions that stay beside a new one: the recent ones, the current one for the update's way back, and the last that ran.
+pub(crate) fn retained(all: &[Version]) -> Vec<&Version> {
+    let ran = all.iter().find(|version| version.outcome == Some(Outcome::Ran));
+    let recent = all.iter().take(MAX_VERSIONS - 1);
+    let mut kept: Vec<&Version> = recent.chain(Version::current(all)).chain(ran).collect();
+    // The version that has replaced the images of the last working version has the record of their digests.
+    kept.extend(ran.and_then(|ran| {
+        replacing(all, ran.number).rfind(|version| !version.record.replaced_images.is_empty())
+    }));
+    kept
+}
+
+/// The versions after this one whose changes have lasted.
+fn replacing(all: &[Version], number: u32) -> impl DoubleEndedIterator<Item = &Version> {
+    all.iter()
+        .filter(move |version| version.number > number && !version.is_undone())
 }
 
 /// Facts of a deployment that its source does not tell, by the names of services. Versions of earlier releases have none.
@@ -54,9 +139,8 @@ struct Stored {
 /// The images that going back to a version restores: for each service, the one that the first later deployment has replaced. An image that
 /// only an update has changed stays, as it may have migrated the data.
 pub(crate) fn images_before(all: &[Version], number: u32) -> BTreeMap<String, Pinned> {
-    let later = all.iter().filter(|version| version.number > number);
     // The newest version comes first, so an older one overwrites its entries.
-    later
+    replacing(all, number)
         .flat_map(|version| version.record.replaced_images.clone())
         .collect()
 }
@@ -74,7 +158,17 @@ fn parse(config: &Json) -> Option<Version> {
         number,
         created_at: text(&config["CreatedAt"]).parse().unwrap_or_default(),
         source,
+        author: author(config),
+        outcome: None,
         record,
+    })
+}
+
+fn author(config: &Json) -> Option<String> {
+    let role = cluster::label(config, APP_ROLE_LABEL)?;
+    Some(match cluster::label(config, APP_AUTHOR_LABEL) {
+        None | Some("") => role.to_owned(),
+        Some(name) => format!("{name} ({role})"),
     })
 }
 
@@ -84,9 +178,10 @@ pub(crate) fn among(configs: &[Json], status: Option<&AppStatus>) -> Vec<Version
     versions.sort_by_key(|version| std::cmp::Reverse(version.number));
     if let Some(status) = status {
         let board = status.app.board.as_deref().unwrap_or_default();
-        versions
-            .iter_mut()
-            .for_each(|version| follow_board(&mut version.source, board));
+        for version in &mut versions {
+            follow_board(&mut version.source, board);
+            version.outcome = Outcome::of(&status.app, version.number);
+        }
     }
     versions
 }
@@ -110,6 +205,14 @@ fn follow_board(source: &mut Source, board: &str) {
 pub async fn versions(api: &ApiClient, name: &str) -> Result<Vec<Version>, Error> {
     let configs = api::labelled(api, "configs", APP_LABEL, name).await?;
     Ok(among(&configs, crate::status(api, name).await?.as_ref()))
+}
+
+/// [`Version::current`] of an app.
+///
+/// # Errors
+/// The API's error.
+pub async fn current_version(api: &ApiClient, name: &str) -> Result<Option<Version>, Error> {
+    Ok(Version::current(&versions(api, name).await?).cloned())
 }
 
 /// The spec of a version's config. It lacks the stack's label, so that it outlasts `docker stack rm`, as the volumes do.
@@ -168,6 +271,55 @@ mod tests {
             [1, 2, 3].map(image),
             [Some("1".to_owned()), Some("2".to_owned()), None]
         );
+    }
+
+    /// A version for each letter, the oldest first: ran, failed, undone or unknown. Each has replaced an image.
+    fn history(outcomes: &str) -> Vec<Version> {
+        let (mut configs, mut status) = (Vec::new(), AppStatus::default());
+        for (number, letter) in (1_u32..).zip(outcomes.chars()) {
+            configs.push(config(number, &[("web", format!("before {number}").as_str())]));
+            status
+                .app
+                .outcomes
+                .extend((letter != '?').then_some(management::VersionOutcome {
+                    number,
+                    has_run: letter == 'r',
+                    is_undone: letter == 'u',
+                }));
+        }
+        among(&configs, Some(&status))
+    }
+
+    #[test]
+    fn a_rollback_leads_to_a_version_that_ran() {
+        for (outcomes, current, target) in [
+            ("rr", 2, Some(1)),
+            ("rff", 3, Some(1)),
+            ("rruu", 2, Some(2)),
+            ("r?u", 2, Some(2)),
+            ("rfu", 2, Some(1)),
+            ("rur", 3, Some(1)),
+            ("???", 3, Some(2)),
+            ("ff", 2, None),
+            ("u", 1, None),
+        ] {
+            let all = history(outcomes);
+            let found = [Version::current(&all), Version::rollback_target(&all)];
+            assert_eq!(
+                found.map(|one| Some(one?.number)),
+                [Some(current), target],
+                "{outcomes}"
+            );
+        }
+    }
+
+    #[test]
+    fn failed_attempts_displace_neither_the_working_version_nor_its_images() {
+        let all = history("rrufffuuuuuuuuu");
+        let kept = retained(&all);
+        let old = (1..=6).filter(|number| kept.iter().any(|version| version.number == *number));
+        assert_eq!(old.collect::<Vec<u32>>(), [2, 4, 6]);
+        assert_eq!(images_before(&all, 2)["web"].image, "before 4");
     }
 
     #[test]

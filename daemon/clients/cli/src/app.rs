@@ -5,6 +5,7 @@ mod folder;
 mod install;
 mod manage;
 mod report;
+mod rollout;
 mod wishes;
 
 use crate::operation::{carry_out, follow_to_success};
@@ -20,11 +21,12 @@ use model::{AppUpdateMode, Service, Timestamp, first_names, short_digest, tag_an
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   bramble app deploy            run this folder's compose.yaml, with its .env and its files
-  bramble app deploy --dry-run  only show what would change
+  bramble app deploy --dry-run  only show what would change, and its consequences
+  bramble app deploy --yes      agree to all consequences, as a script must to a danger
   bramble app                   list all apps, and their newer images
   bramble app show shop --file  print the compose file that the cluster keeps
-  bramble app versions shop     list its earlier versions
-  bramble app rollback shop     go back to the version before
+  bramble app versions shop     list its versions, their authors, and which ran
+  bramble app rollback shop     go back to the last version that ran
   bramble app rm shop           remove it, and keep its volumes
   bramble app catalog photos    search the ready apps
   bramble app install immich --env ADDRESS=photos.local

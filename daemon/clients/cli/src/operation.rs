@@ -186,29 +186,52 @@ impl StatusLine {
 
 /// Shows an operation's progress and notes, and returns it once it has ended.
 async fn follow(api_client: &ApiClient, id: &str) -> anyhow::Result<Operation> {
-    let (mut watch, mut line) = (Watch::new(api_client, id), StatusLine::default());
-    let mut notes_shown = 0;
-    loop {
-        let operation = match watch.poll().await? {
-            Polled::Current(operation) => operation,
-            Polled::Outage(error) => {
-                line.show_outage(&error);
-                continue;
+    Ok(*Follower::new(api_client, id).until(|_| false).await?)
+}
+
+/// Shows an operation's progress, and each of its notes once.
+pub(crate) struct Follower {
+    watch: Watch,
+    line: StatusLine,
+    notes_shown: usize,
+}
+
+impl Follower {
+    pub(crate) fn new(api_client: &ApiClient, id: &str) -> Self {
+        Self {
+            watch: Watch::new(api_client, id),
+            line: StatusLine::default(),
+            notes_shown: 0,
+        }
+    }
+
+    /// Returns the operation once it has ended, or `is_reached` holds.
+    pub(crate) async fn until(
+        &mut self,
+        is_reached: fn(&Operation) -> bool,
+    ) -> Result<Box<Operation>, Error> {
+        loop {
+            let operation = match self.watch.poll().await? {
+                Polled::Current(operation) => operation,
+                Polled::Outage(error) => {
+                    self.line.show_outage(&error);
+                    continue;
+                }
+            };
+            show_progress("");
+            for note in operation.status.notes.iter().skip(self.notes_shown) {
+                println!("{note}");
             }
-        };
-        show_progress("");
-        for note in operation.status.notes.iter().skip(notes_shown) {
-            println!("{note}");
+            self.notes_shown = operation.status.notes.len();
+            if operation.status.state.has_ended() || is_reached(&operation) {
+                return Ok(operation);
+            }
+            let title = &operation.title;
+            self.line.show(
+                &format!("{title}: {}", stage(&operation)),
+                &format!("{title}: {}", progress(&operation)),
+            );
         }
-        notes_shown = operation.status.notes.len();
-        if operation.status.state.has_ended() {
-            return Ok(*operation);
-        }
-        let title = &operation.title;
-        line.show(
-            &format!("{title}: {}", stage(&operation)),
-            &format!("{title}: {}", progress(&operation)),
-        );
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::place::escape;
 use crate::refusal::{Refusal, at};
 use axum::body::Body;
-use axum::http::header;
+use axum::http::{StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
 use maud::Markup;
 use model::errdefs::Error;
@@ -18,6 +18,9 @@ const FILE_HEADER: &str = "bramble-file";
 /// The response header with the path from which the browser downloads a file.
 const DOWNLOAD_HEADER: &str = "bramble-download";
 
+/// The response header with the token by which the user agrees to the question in the body.
+const QUESTION_HEADER: &str = "bramble-question";
+
 /// The fields of a form. It has no `Debug`, because fields may be passwords.
 #[derive(Clone, Default)]
 pub(crate) struct Fields(BTreeMap<String, String>);
@@ -31,6 +34,11 @@ impl Fields {
     /// The action that the submit button names.
     pub fn act(&self) -> &str {
         self.text("act")
+    }
+
+    /// The token of the question that the user has agreed to; none from a script that has not agreed.
+    pub fn agreed(&self) -> Option<&str> {
+        self.0.get(crate::consent::AGREED).map(String::as_str)
     }
 
     /// A field exactly as it was typed; empty if it is missing.
@@ -95,6 +103,8 @@ pub(crate) enum Reply {
     Go(String, String),
     /// Markup for the form's result area; the form keeps its values.
     Shown(Markup),
+    /// The risks of a change that was not made, one on each line, and the token that agrees to them.
+    Question(String, String),
     /// A small download, with its file name.
     File(String, Body),
     /// The path of a download of any size.
@@ -118,6 +128,9 @@ impl IntoResponse for Reply {
         match self {
             Self::Said(message) => message.into_response(),
             Self::Go(message, link) => ([(GO_HEADER, link)], message).into_response(),
+            Self::Question(text, token) => {
+                (StatusCode::BAD_REQUEST, [(QUESTION_HEADER, token)], text).into_response()
+            }
             Self::Download(path) => ([(DOWNLOAD_HEADER, path)], "").into_response(),
             Self::Shown(markup) => Html(markup.into_string()).into_response(),
             Self::File(name, body) => {

@@ -17,6 +17,7 @@ mod assets;
 mod boards;
 mod cluster;
 mod conditions;
+mod consent;
 mod credentials;
 mod downloads;
 mod failure;

@@ -4,6 +4,7 @@ use crate::access::{NewPassword, Settings};
 use crate::actions::{self, Context};
 use crate::addresses;
 use crate::assets::{self, EDITION, tagged};
+use crate::consent;
 use crate::form::{Fields, Reply};
 use crate::guard::{BUNDLE, STACK, guard, host, with_body};
 use crate::html;
@@ -234,13 +235,20 @@ async fn start(
 ) -> Result<Reply, Refusal> {
     let engine = page.engine.with_role(page.access.role(&headers).await?);
     let image = image::find(&engine, &form.image).await.map_err(at("image"))?;
-    let created = engine
-        .ask(Method::POST, "/services/create", Some(form.spec(&image)?))
-        .await;
+    let spec = form.spec(&image)?;
+    let typed: model::ServiceSpec = model::json::from_value(&spec).map_err(Error::internal)?;
+    let consequences = Box::pin(apps::review_service(&engine, None, &typed)).await?;
+    if let Some(question) = consent::question(&consequences, form.agreed.as_deref()) {
+        return Ok(question);
+    }
+    let created = engine.ask(Method::POST, "/services/create", Some(spec)).await;
     created.map_err(|error| form.refusal(error))?;
     page.observer.note_change();
     let message = "It starts once the boards have pulled its image, which may take a few minutes.";
-    Ok(Reply::Go(message.to_owned(), link(&["apps"])))
+    Ok(Reply::Go(
+        consent::told(message.to_owned(), &consequences),
+        link(&["apps"]),
+    ))
 }
 
 /// The form for an update of all boards.

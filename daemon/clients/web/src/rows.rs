@@ -5,6 +5,7 @@ use crate::boards::Level;
 use crate::cluster::{ClusterState, Container, ContainerPort};
 use crate::failure::{self, Remedy};
 use crate::order;
+use management::{OperationState, Phase};
 use model::https::RouteStatus;
 use model::{
     ConditionKind, Node, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, Task, TaskState,
@@ -106,6 +107,9 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
         }
     } else if level == Level::Well && update_level == Some(Level::Warm) {
         level = Level::Warm;
+    } else if level == Level::Well && is_held(state, service) {
+        (level, text) = (Level::Quiet, "updating".to_owned());
+        notes.push("The old image runs until the new one is pulled, and any backup is made.".to_owned());
     }
     Row {
         id: service.id.to_string(),
@@ -125,6 +129,15 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
         download,
         remedy,
     }
+}
+
+/// True while an update has yet to replace the service's tasks.
+fn is_held(state: &ClusterState, service: &Service) -> bool {
+    state.operations.iter().any(|one| {
+        one.status.state == OperationState::Running
+            && !matches!(one.status.phase, Phase::Watching | Phase::RollingBack)
+            && one.updated_services().any(|id| *id == service.id)
+    })
 }
 
 fn is_half_restored(state: &ClusterState, service: &Service) -> bool {

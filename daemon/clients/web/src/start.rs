@@ -23,6 +23,8 @@ pub(crate) struct Start {
     volumes: String,
     /// Environment variables, one per line.
     environment: String,
+    /// See [`crate::consent::AGREED`].
+    pub agreed: Option<String>,
 }
 
 impl Start {
@@ -44,7 +46,7 @@ impl Start {
             .map_err(at("environment"))?;
         // On another board its volumes would be empty.
         let labels = (!mounts.is_empty()).then(|| json!({ "bramble.volume_affinity": "true" }));
-        let spec = json!({
+        Ok(json!({
             "Name": self.name.trim(),
             "Labels": labels,
             "TaskTemplate": {
@@ -58,14 +60,7 @@ impl Start {
             },
             "Mode": { "Replicated": { "Replicas": copies } },
             "EndpointSpec": { "Ports": port.into_iter().collect::<Vec<_>>() },
-        });
-        let typed = model::json::from_value(&spec).map_err(Error::internal)?;
-        match spec::new_writers(None, &typed) {
-            Some(risk) => Err(at("copies")(Error::Invalid(format!(
-                "Nothing was started: {risk}."
-            )))),
-            None => Ok(spec),
-        }
+        }))
     }
 
     /// Attributes the Engine API's error for the specification to a field.

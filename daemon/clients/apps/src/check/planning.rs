@@ -1,6 +1,6 @@
 //! The second half of a check: from the translated file to the plan, and the problems that depend on the cluster.
 
-use super::{Check, Choices, Folder};
+use super::{Check, Folder};
 use crate::api::empty_cluster;
 use crate::data::{self, Places};
 use crate::image_volumes::ImageVolumes;
@@ -11,20 +11,15 @@ use client::ApiClient;
 use model::errdefs::Error;
 
 impl Check {
-    pub(super) async fn make_plan(
-        &mut self,
-        api: &ApiClient,
-        app: &str,
-        choices: Choices,
-    ) -> Result<(), Error> {
+    pub(super) async fn make_plan(&mut self, api: &ApiClient, app: &str) -> Result<(), Error> {
         self.cluster.add_external_configs(api, &self.wanted).await?;
         self.keep_settings();
         let conflicts = conflicts::conflicts(app, &self.source.file, &self.wanted, &self.cluster);
         self.problems.extend(conflicts);
         let empty = empty_cluster();
         let registries = if has_error(&self.problems) { &empty } else { api };
-        self.choose_images(registries, choices).await;
-        let before = self.choose_volumes(registries, app, choices).await?;
+        self.choose_images(registries, app).await;
+        let before = self.choose_volumes(registries, app).await?;
         self.kept = kept::keep(api, app, &self.source, &self.cluster).await?;
         self.problems.append(&mut self.kept.problems);
         for service in &mut self.wanted.services {
@@ -44,12 +39,6 @@ impl Check {
             return Ok(());
         }
         self.abandoned = data::abandoned(&before, &self.wanted);
-        self.problems.extend(data::questions(
-            &self.source.file,
-            &before,
-            &self.wanted,
-            &self.cluster,
-        ));
         if let Some(refusal) = self
             .cluster
             .status
@@ -68,9 +57,7 @@ impl Check {
                 .extend(capacity::shortage(api, app, &self.wanted.services, &self.cluster).await?);
             self.problems
                 .extend(disks::shortage(api, &self.wanted.services, &self.cluster).await);
-            let is_stored = choices.is_stored || choices.goes_back_to.is_some();
-            let found = Box::pin(review::problems(api, self, is_stored)).await?;
-            self.problems.extend(found);
+            Box::pin(review::add(api, self, &before)).await?;
         }
         Ok(())
     }
@@ -90,16 +77,17 @@ impl Check {
         }
     }
 
-    async fn choose_images(&mut self, registries: &ApiClient, choices: Choices) {
+    async fn choose_images(&mut self, registries: &ApiClient, app: &str) {
         let services = &mut self.wanted.services;
-        let earlier = choices
+        let earlier = self
+            .choices
             .goes_back_to
             .map(|number| versions::images_before(&self.cluster.versions, number));
         if let Some(earlier) = &earlier {
             images::go_back(services, earlier);
         }
         self.problems
-            .extend(images::pin(registries, &self.cluster, &self.source.file, services).await);
+            .extend(images::pin(registries, app, &self.cluster, &self.source.file, services).await);
         let is_changed = |new: &model::ServiceSpec| {
             self.cluster
                 .service(&new.name)
@@ -115,19 +103,13 @@ impl Check {
     }
 
     /// Adds the volumes of images, and mounts existing volumes in place of new ones. Returns the places of the app's data so far.
-    async fn choose_volumes(
-        &mut self,
-        registries: &ApiClient,
-        app: &str,
-        choices: Choices,
-    ) -> Result<Places, Error> {
+    async fn choose_volumes(&mut self, registries: &ApiClient, app: &str) -> Result<Places, Error> {
         let mut before = data::places(app, &self.cluster);
         for (new, existing) in self
             .cluster
-            .versions
-            .iter()
-            .take(1)
-            .flat_map(|newest| &newest.source.volumes)
+            .current_version()
+            .into_iter()
+            .flat_map(|current| &current.source.volumes)
         {
             self.source
                 .volumes
@@ -153,7 +135,7 @@ impl Check {
         adopted.append(&mut self.source.volumes);
         self.source.volumes = data::substitute(&mut self.wanted, &adopted);
         let possible = data::substitutes(&before, &self.wanted, &self.cluster);
-        match choices.keeps_volumes {
+        match self.choices.keeps_volumes {
             true => self
                 .source
                 .volumes

@@ -1,20 +1,15 @@
 //! The steps of every deployment: check, plan, questions, and the wait for the services.
 
 use super::report;
-use crate::operation::patiently;
+use super::rollout::{self, Deployed};
 use crate::question::confirm;
 use crate::terminal::show_progress;
-use anyhow::{bail, ensure};
+use anyhow::{anyhow, ensure};
 use apps::{Action, Check, Choices, Kind, Loader, Severity, Source};
 use clap::Args;
 use client::ApiClient;
 use model::first_names;
-use std::collections::BTreeMap;
-use std::time::Duration;
-
-pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The number of polls in a row at which all services must run: a program that crashes at its start also runs for a moment.
-const STABLE_POLLS: usize = 3;
+use std::io::IsTerminal as _;
 
 /// The options of every deployment.
 #[derive(Args)]
@@ -25,12 +20,15 @@ pub struct How {
     /// Do not wait until the services run.
     #[arg(long, short)]
     detach: bool,
-    /// Do not ask before services are removed, or data is put at risk.
+    /// Agree to the plan's dangers and warnings, and to the removal of services.
     #[arg(long)]
     pub(super) yes: bool,
     /// If a folder or volume was renamed, keep using the volume with the files.
     #[arg(long)]
     keep_volumes: bool,
+    /// Give the app's data to new images without a backup.
+    #[arg(long)]
+    pub(super) no_backup: bool,
 }
 
 /// The author of a source.
@@ -38,8 +36,8 @@ pub struct How {
 pub(super) enum Author {
     /// The user, or the catalog.
     User,
-    /// Any user who may deploy: the cluster has stored it.
-    Cluster,
+    /// Any user who may deploy: the cluster has stored it as the version with this number.
+    Cluster(u32),
     /// The same, and the app goes back to the version with this number.
     Version(u32),
 }
@@ -53,14 +51,18 @@ pub(super) async fn check(
     // A stored file could name this machine's files, and so copy them into variables that every role reads.
     let loader = match author {
         Author::User => Loader::unconfined(),
-        Author::Cluster | Author::Version(_) => Loader::confined_if_possible().await,
+        Author::Cluster(_) | Author::Version(_) => Loader::confined_if_possible().await,
     };
     let choices = Choices {
         goes_back_to: match author {
             Author::Version(number) => Some(number),
             _ => None,
         },
-        is_stored: !matches!(author, Author::User),
+        based_on: match author {
+            Author::Cluster(number) => Some(number),
+            _ => None,
+        },
+        skips_backup: how.no_backup,
         keeps_volumes: how.keep_volumes,
     };
     show_progress("Checking the file and its images");
@@ -93,24 +95,37 @@ pub(super) fn agree(check: &Check, how: &How) -> anyhow::Result<bool> {
     }
     let removed: Vec<String> = check.steps(Kind::Service, Action::Remove).cloned().collect();
     let removal = (!removed.is_empty()).then(|| format!("This removes {}.", first_names(&removed)));
-    let risks = check
-        .questions()
-        .next()
-        .map(|_| "The lines with \"danger\" name what is at risk.".to_owned());
-    let reasons: Vec<String> = removal.into_iter().chain(risks).collect();
+    let dangers: Vec<String> = check.questions().map(|question| question.text.clone()).collect();
+    let risks = match dangers.is_empty() {
+        false => Some("The lines with \"danger\" name what is at risk."),
+        true => {
+            (has_terminal() && check.risks().next().is_some()).then_some("The warnings name what is at risk.")
+        }
+    };
+    let reasons: Vec<&str> = removal.as_deref().into_iter().chain(risks).collect();
     if !reasons.is_empty() && !how.yes {
-        confirm(&format!("{} Continue?", reasons.join(" ")))?;
+        confirm(&format!("{} Continue?", reasons.join(" "))).map_err(|error| {
+            let way = "To agree, answer yes or add --yes".to_owned();
+            let sentences: Vec<String> = removal.into_iter().chain(dangers).chain([way]).collect();
+            anyhow!("{error}. {}", sentences.join(" "))
+        })?;
     }
     Ok(true)
 }
 
-pub(super) async fn apply(api: &ApiClient, check: &Check) -> anyhow::Result<()> {
+/// True if a person sees a question, and can answer it.
+fn has_terminal() -> bool {
+    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
+}
+
+pub(super) async fn apply(api: &ApiClient, check: &Check) -> anyhow::Result<Deployed> {
     let (name, number) = (&check.name, Box::pin(apps::apply(api, check)).await?);
-    match check.changes_anything() {
+    let is_new = check.changes_anything();
+    match is_new {
         true => println!("Deployed version {number} of {name}."),
         false => println!("Version {number} of {name} is deployed already."),
     }
-    Ok(())
+    Ok(Deployed { number, is_new })
 }
 
 /// All steps.
@@ -122,53 +137,22 @@ pub(super) async fn run(
 ) -> anyhow::Result<()> {
     let check = check(api, name, source, how).await?;
     if agree(&check, how)? {
-        apply(api, &check).await?;
-        wait(api, name, how).await?;
+        let deployed = apply(api, &check).await?;
+        wait(api, name, deployed, how).await?;
     }
     Ok(())
 }
 
-/// Waits until all services run, or one has failed for good.
-pub(super) async fn wait(api: &ApiClient, name: &str, how: &How) -> anyhow::Result<()> {
-    if apps::status(api, name)
-        .await?
-        .is_some_and(|status| status.app.spec.is_stopped)
-    {
+/// Waits until the version runs, or has failed.
+pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Deployed, how: &How) -> anyhow::Result<()> {
+    let status = apps::status(api, name).await?.unwrap_or_default();
+    if status.app.spec.is_stopped {
         println!("{name} is stopped. To start it: bramble app start {name}");
-        return Ok(());
+    } else if !how.detach {
+        return Box::pin(rollout::wait(api, name, Some(deployed))).await;
     }
-    match how.detach {
-        true => Ok(()),
-        false => wait_until_running(api, name).await,
+    if let Some(id) = status.update {
+        println!("The cluster carries out the update: see bramble operation follow {id}");
     }
-}
-
-pub(super) async fn wait_until_running(api: &ApiClient, name: &str) -> anyhow::Result<()> {
-    let (mut told, mut stable) = (BTreeMap::new(), 0);
-    loop {
-        let waiting = patiently(|| apps::waiting(api, name)).await?;
-        if !waiting.is_empty()
-            && let Some(status) = patiently(|| apps::status(api, name)).await?
-            && let Some(refusal) = status.app.start_refusal()
-        {
-            bail!("{refusal}");
-        }
-        if let Some(failed) = waiting.iter().find(|one| one.has_failed) {
-            let (service, reason) = (&failed.service, &failed.reason);
-            bail!(
-                "{service} does not start: {reason}. See docker service logs {service}; bramble app rollback {name} goes back"
-            );
-        }
-        stable = if waiting.is_empty() { stable + 1 } else { 0 };
-        if stable == STABLE_POLLS {
-            println!("{name} is running.");
-            return Ok(());
-        }
-        for one in waiting {
-            if told.insert(one.service.clone(), one.reason.clone()).as_ref() != Some(&one.reason) {
-                eprintln!("{}: {}", one.service, one.reason.replace(char::is_control, " "));
-            }
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+    Ok(())
 }

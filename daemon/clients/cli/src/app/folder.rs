@@ -238,10 +238,8 @@ impl Project {
             Some(name) => name,
             None => name_of(api, &settings, &file, &folder).await?,
         };
-        let previous = apps::versions(api, &name)
+        let previous = apps::current_version(api, &name)
             .await?
-            .into_iter()
-            .next()
             .map(|version| version.source)
             .unwrap_or_default();
         let mut source = Source {

@@ -21,22 +21,11 @@ pub struct Install {
     /// A setting. Without =VALUE, the value is that of the environment.
     #[arg(long = "env", short = 'e', value_name = "NAME=VALUE", value_parser = variable)]
     variables: Vec<(String, String)>,
-    /// Replace the installed file with the catalog's, after a backup of the app's volumes.
+    /// Replace the installed file with the catalog's. New images start after a backup of the app's data.
     #[arg(long)]
     upgrade: bool,
-    /// Upgrade without that backup.
-    #[arg(long, requires = "upgrade")]
-    no_backup: bool,
     #[command(flatten)]
     how: How,
-}
-
-async fn newest(api: &ApiClient, name: &str) -> anyhow::Result<Option<Source>> {
-    Ok(apps::versions(api, name)
-        .await?
-        .into_iter()
-        .next()
-        .map(|version| version.source))
 }
 
 impl Install {
@@ -44,10 +33,14 @@ impl Install {
         let (name, how) = (&self.app, &self.how);
         let app = ready::find(name)
             .with_context(|| format!("{name} is not a ready app: see bramble app catalog"))?;
-        let (previous, host) = (newest(api, name).await?, ready::host_name(api).await?);
+        let (current, host) = (
+            apps::current_version(api, name).await?,
+            ready::host_name(api).await?,
+        );
+        let (number, previous) = current.map(|version| (version.number, version.source)).unzip();
         let filled = self.fill(&app, previous.as_ref())?;
         let is_own = app.is_unedited(&filled.source);
-        let author = if is_own { Author::User } else { Author::Cluster };
+        let author = number.filter(|_| !is_own).map_or(Author::User, Author::Cluster);
         let mut check = deploy::check(api, name, (filled.source.clone(), author), how).await?;
         check.refuse_abandoning_data();
         if !deploy::agree(&check, how)? {
@@ -62,29 +55,29 @@ impl Install {
                 "The catalog's file replaces the file of {name}, with any edits. Continue?"
             ))?;
         }
-        if self.upgrade && !self.no_backup && check.changes_anything() {
+        if self.upgrade && !how.no_backup {
             back_up(api, &check).await?;
         }
         let applied = deploy::apply(api, &check).await;
         // The deployment may have been stored although its reply was lost.
         if applied.is_ok()
-            || newest(api, name)
+            || apps::current_version(api, name)
                 .await
                 .ok()
-                .is_none_or(|newest| newest != previous)
+                .is_none_or(|current| current.map(|version| version.number) != number)
         {
             for (label, password) in &filled.passwords {
                 println!("{label}: {password}    (write it down: it is not shown again)");
             }
         }
-        applied?;
+        let deployed = applied?;
         report::print(filled.steps(&host));
         if filled.source.file != app.file() {
             println!(
                 "The catalog has another file. To see the differences: bramble app install {name} --upgrade --dry-run"
             );
         }
-        deploy::wait(api, name, how).await
+        deploy::wait(api, name, deployed, how).await
     }
 
     fn fill(&self, app: &Ready, previous: Option<&Source>) -> anyhow::Result<Filled> {
@@ -116,8 +109,9 @@ impl Install {
     }
 }
 
+/// Saves the volumes that the leader's update does not protect.
 async fn back_up(api: &ApiClient, check: &Check) -> anyhow::Result<()> {
-    let volumes = Vec::from_iter(check.written_volumes());
+    let volumes = Vec::from_iter(check.unprotected_volumes());
     // A backup without names would save the whole cluster.
     if !volumes.is_empty() {
         let spec = OperationSpec::Backup(Backup {

@@ -29,14 +29,14 @@ pub enum Command {
     Show {
         /// The app.
         app: Option<String>,
-        /// The number of a version [default: the newest].
+        /// The number of a version [default: the current one].
         #[arg(requires = "app")]
         number: Option<u32>,
         /// Print nothing but the compose file.
         #[arg(long, requires = "app")]
         file: bool,
     },
-    /// List the versions of an app.
+    /// List the versions of an app, with their authors and outcomes.
     #[command(after_help = EXAMPLES)]
     Versions {
         /// The app.
@@ -47,7 +47,7 @@ pub enum Command {
     Rollback {
         /// The app.
         app: String,
-        /// The number of the version [default: the one before the newest].
+        /// The number of the version [default: the last earlier one that ran].
         number: Option<u32>,
         #[command(flatten)]
         how: How,
@@ -100,10 +100,7 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
         Command::Versions { app } => report::print(report::versions(&versions(api, &app).await?)),
         Command::Rollback { app, number, how } => {
             let all = versions(api, &app).await?;
-            let earlier = all.get(1).map(|version| version.number);
-            let number = number
-                .or(earlier)
-                .with_context(|| format!("{app} has only one version"))?;
+            let number = number.map_or_else(|| rollback_target(&all, &app), Ok)?;
             let source = numbered(all, &app, number)?.source;
             Box::pin(deploy::run(api, &app, (source, Author::Version(number)), &how)).await?;
         }
@@ -126,6 +123,20 @@ async fn versions(api: &ApiClient, app: &str) -> anyhow::Result<Vec<Version>> {
     Ok(all)
 }
 
+fn rollback_target(all: &[Version], app: &str) -> anyhow::Result<u32> {
+    ensure!(all.len() > 1, "{app} has only one version");
+    let target = Version::rollback_target(all).with_context(|| {
+        format!("no earlier version of {app} has run: name a number of bramble app versions {app}")
+    })?;
+    if Some(target) == Version::current(all) {
+        eprintln!(
+            "note: {app} has gone back to version {} by itself. For an earlier version, name its number.",
+            target.number
+        );
+    }
+    Ok(target.number)
+}
+
 fn numbered(all: Vec<Version>, app: &str, number: u32) -> anyhow::Result<Version> {
     let found = all.into_iter().find(|version| version.number == number);
     found.with_context(|| format!("{app} has no version {number}: see bramble app versions {app}"))
@@ -134,8 +145,8 @@ fn numbered(all: Vec<Version>, app: &str, number: u32) -> anyhow::Result<Version
 async fn show(api: &ApiClient, name: &str, number: Option<u32>, only_file: bool) -> anyhow::Result<()> {
     let version = match number {
         Some(number) => Some(numbered(versions(api, name).await?, name, number)?),
-        None if only_file => versions(api, name).await?.into_iter().next(),
-        None => apps::versions(api, name).await?.into_iter().next(),
+        None if only_file => Version::current(&versions(api, name).await?).cloned(),
+        None => apps::current_version(api, name).await?,
     };
     if let Some(version) = version.as_ref().filter(|_| only_file) {
         print!("{}", version.source.file);

@@ -3,11 +3,11 @@
 use crate::terminal::{ago, table};
 use apps::ready::{self, Ready};
 use apps::{
-    Action, App, AppKind, Change, Check, Content, Field, Kind, Problem, Severity, Source, Value, Version,
-    Waiting,
+    Action, App, AppKind, Change, Check, Content, Field, Kind, Outcome, Problem, Severity, Source, Value,
+    Version, Waiting,
 };
 use management::{AppStatus, AppVolume, Entrance};
-use model::{Timestamp, first_names};
+use model::{AppFailure, Timestamp, first_names};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The longest value in a plan, in characters.
@@ -55,7 +55,7 @@ pub(super) fn problems(problems: &[Problem]) -> Vec<String> {
         }
         (Severity::Error, _) => format!("error: {problem}"),
         (Severity::Question, _) => format!("danger: {problem}"),
-        (Severity::Warning, _) => format!("warning: {problem}"),
+        (Severity::Caution | Severity::Warning, _) => format!("warning: {problem}"),
         (Severity::Note, _) => format!("note: {problem}"),
     };
     problems.iter().map(line).collect()
@@ -113,6 +113,7 @@ pub(super) fn one(app: &App, version: Option<&Version>, waiting: &[Waiting]) -> 
         ]
     });
     let mut lines = table(["SERVICE", "RUNNING", "IMAGE", ""], rows.collect());
+    lines.extend(update(app));
     lines.extend(app.status.iter().flat_map(entrances));
     lines.extend(
         app.status
@@ -164,6 +165,49 @@ fn entrances(status: &AppStatus) -> Vec<String> {
         ["REACHED AT", "SERVICE", "FROM", "PROOF"],
         status.entrances.iter().map(row).collect(),
     ));
+    lines
+}
+
+/// The newest failed update of an app's services, with the service's name.
+fn failure(app: &App) -> Option<(&str, &AppFailure)> {
+    let all = app
+        .members
+        .iter()
+        .filter_map(|member| Some((member.name.as_str(), member.failure.as_ref()?)));
+    all.max_by_key(|(_, failure)| failure.at)
+}
+
+/// The owner's ways to settle a failed update.
+pub(super) fn choice_after_failure(app: &App) -> Option<String> {
+    let name = &app.name;
+    Some(match failure(app)?.1.snapshots.is_empty() {
+        true => format!("The failed update made no backup. To clear its warning: bramble app dismiss {name}"),
+        false => format!(
+            "The failed update may have changed the data: \"bramble app restore {name}\" goes back to the data from before, \
+             \"bramble app dismiss {name}\" keeps the data as it is"
+        ),
+    })
+}
+
+/// An update that is under way, or has failed.
+fn update(app: &App) -> Vec<String> {
+    let mut lines = Vec::new();
+    if let Some(status) = &app.status {
+        let running = status.update.iter();
+        lines.extend(running.map(|id| format!("An update is under way: see bramble operation follow {id}")));
+        let undone = apps::undone_version(&status.app);
+        lines.extend(undone.map(|number| format!("Version {number} was undone: see bramble operation ls")));
+    }
+    if let Some((service, AppFailure { at, error, .. })) = failure(app) {
+        lines.push(format!(
+            "The update of {service} was rolled back {}: {error}",
+            ago(*at, Timestamp::now())
+        ));
+    }
+    lines.extend(choice_after_failure(app));
+    if !lines.is_empty() {
+        lines.insert(0, String::new());
+    }
     lines
 }
 
@@ -251,16 +295,19 @@ fn changed(old: &Source, new: &Source) -> String {
 
 pub(super) fn versions(all: &[Version]) -> Vec<String> {
     let rows = all.iter().enumerate().map(|(at, version)| {
-        let changed = all
-            .get(at + 1)
-            .map(|before| changed(&before.source, &version.source));
+        let changed = Version::current(&all[at + 1..]).map(|before| changed(&before.source, &version.source));
         [
             version.number.to_string(),
             ago(version.created_at, Timestamp::now()),
+            version.author.as_deref().unwrap_or("-").to_owned(),
+            version.outcome.map_or("-", Outcome::as_str).to_owned(),
             changed.unwrap_or_default(),
         ]
     });
-    table(["VERSION", "DEPLOYED", "CHANGED"], rows.collect())
+    table(
+        ["VERSION", "DEPLOYED", "AUTHOR", "OUTCOME", "CHANGED"],
+        rows.collect(),
+    )
 }
 
 pub(super) fn catalog(found: &[Ready]) -> Vec<String> {

@@ -1,6 +1,6 @@
 //! The subcommands that act on a whole app, however it was deployed.
 
-use super::deploy::{POLL_INTERVAL, wait_until_running};
+use super::rollout::{POLL_INTERVAL, wait_until_running};
 use super::{EXAMPLES, name};
 use crate::operation::carry_out;
 use crate::question::confirm;

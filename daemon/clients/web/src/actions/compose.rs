@@ -1,6 +1,7 @@
 //! Apps from compose files: the page's forms as requests to the crate `apps`.
 
 use super::Context;
+use crate::consent;
 use crate::form::{Fields, Reply};
 use crate::html;
 use crate::place::link;
@@ -34,7 +35,9 @@ pub(crate) const PLAN: &str = "plan";
 pub(crate) const KEEP: &str = "keep";
 /// The field of a form that gives a ready app the catalog's file.
 pub(crate) const UPGRADE: &str = "upgrade";
-/// The age up to which a backup counts as made for that step.
+/// The action that applies a plan without a backup.
+pub(crate) const START_UNSAVED: &str = "start-unsaved";
+/// The age up to which a backup counts as made for an upgrade that the leader does not protect.
 const FRESH_BACKUP: Duration = Duration::from_secs(3600);
 
 /// Shows the plan of a file or a ready app, or applies it if the action is `start`.
@@ -67,20 +70,39 @@ pub(super) async fn submit(context: &Context, form: &Fields) -> Result<Reply, Re
     }
     let choices = Choices {
         goes_back_to: form.text("version").parse().ok().filter(|_| !form.has("file")),
+        based_on: form.text("version").parse().ok(),
         keeps_volumes: keeps_volumes(form),
         ..Choices::default()
     };
-    let check = apps::check_with(&api, &context.page.loader, form.text("name"), source, choices).await?;
-    if form.act() != "start" || !check.is_ready() || !is_agreed(&check, form) {
+    let mut check = apps::check_with(&api, &context.page.loader, form.text("name"), source, choices).await?;
+    if !starts(form) || !check.is_ready() || !is_agreed(&check, form) {
         let current = current(&api, &check.name).await?;
         return Ok(Reply::Shown(html::file::checked(&check, current.as_ref(), form)));
     }
-    let version = apps::apply(&api, &check).await?;
-    let message = format!(
-        "Version {version} of {} is applied. Pulling images may take a few minutes.",
-        check.name
-    );
-    Ok(Reply::Go(message, link(&["apps", &check.name])))
+    let version = apply(&api, &mut check, form).await?;
+    let next = match check.is_update() {
+        true => "The old images run until the update is ready, and return if the new ones fail.",
+        false => "Pulling images may take a few minutes.",
+    };
+    let mut sentences = vec![format!("Version {version} of {} is applied. {next}", check.name)];
+    // A script has seen no plan.
+    sentences.extend(risks(&check).into_iter().filter(|_| !form.has(PLAN)));
+    Ok(Reply::Go(sentences.join(" "), link(&["apps", &check.name])))
+}
+
+async fn apply(api: &ApiClient, check: &mut Check, form: &Fields) -> Result<u32, Error> {
+    if form.act() == START_UNSAVED {
+        check.skip_backup();
+    }
+    Box::pin(apps::apply(api, check)).await
+}
+
+fn risks(check: &Check) -> Vec<String> {
+    check.risks().map(|risk| risk.text.clone()).collect()
+}
+
+pub(crate) fn starts(form: &Fields) -> bool {
+    ["start", START_UNSAVED].contains(&form.act())
 }
 
 pub(crate) fn keeps_volumes(form: &Fields) -> bool {
@@ -97,10 +119,11 @@ fn is_agreed(check: &Check, form: &Fields) -> bool {
     }
 }
 
-/// The source of an app's newest version.
+/// The source of an app's current version.
 async fn current(api: &ApiClient, name: &str) -> Result<Option<Source>, Error> {
-    let newest = apps::versions(api, name).await?.into_iter().next();
-    Ok(newest.map(|version| version.source))
+    Ok(apps::current_version(api, name)
+        .await?
+        .map(|version| version.source))
 }
 
 /// Removes an app, or forgets the files of a removed app.
@@ -175,20 +198,25 @@ async fn install(
     form: &Fields,
 ) -> Result<Reply, Refusal> {
     let answer = |field: &ready::Field| (field.name.clone(), form.raw(&field.name).to_owned());
-    let previous = current(api, &ready.name).await?;
+    let installed = apps::current_version(api, &ready.name).await?;
+    let (number, previous) = installed.map(|version| (version.number, version.source)).unzip();
     let filled = match ready.fill(&ready.fields.iter().map(answer).collect(), previous.as_ref()) {
         Ok(filled) => filled,
         Err(problems) => return Ok(Reply::Shown(html::file::problems(&problems, ""))),
     };
     let choices = Choices {
-        is_stored: !ready.is_unedited(&filled.source),
+        based_on: number.filter(|_| !ready.is_unedited(&filled.source)),
         ..Choices::default()
     };
     let (loader, source) = (&context.page.loader, filled.source.clone());
     let mut check = apps::check_with(api, loader, &ready.name, source, choices).await?;
     check.refuse_abandoning_data();
-    if !check.is_ready() || check.questions().next().is_some() {
-        return Ok(Reply::Shown(html::add::refused(&check)));
+    if !check.is_ready() {
+        return Ok(Reply::Shown(html::file::problems(&check.problems, "")));
+    }
+    let stops_scripts = check.questions().next().is_some();
+    if let Some(question) = consent::ask(&risks(&check), stops_scripts, form.agreed()) {
+        return Ok(question);
     }
     // Nothing may fail after the deployment, or the generated passwords would never be shown.
     let host = ready::host_name(api).await?;
@@ -201,7 +229,7 @@ async fn install(
     )))
 }
 
-/// Shows the plan for the catalog's file, starts the backup before it, or applies it.
+/// Shows the plan for the catalog's file, or applies it. Data that the leader does not protect needs a backup first.
 async fn upgrade(
     context: &Context,
     api: &ApiClient,
@@ -220,13 +248,13 @@ async fn upgrade(
         // A backup without names would save the whole cluster.
         "back-up" if !volumes.is_empty() => {
             let backup = Backup {
-                volumes: check.written_volumes().into_iter().collect(),
+                volumes: check.unprotected_volumes().into_iter().collect(),
                 ..Backup::default()
             };
             return Ok(super::operation::start(context, OperationSpec::Backup(backup)).await?);
         }
         "start" => volumes.is_empty(),
-        act => act == "start-unsaved",
+        act => act == START_UNSAVED,
     };
     if !may_apply || !check.is_ready() || form.text(PLAN) != check.fingerprint() {
         return Ok(Reply::Shown(html::add::upgrade_plan(
@@ -236,7 +264,7 @@ async fn upgrade(
         )));
     }
     let host = ready::host_name(api).await?;
-    apps::apply(api, &check).await?;
+    apply(api, &mut check, form).await?;
     Ok(Reply::Shown(html::add::installed(ready, &filled, &host, &[])))
 }
 

@@ -5,14 +5,16 @@ use crate::form::{Fields, Reply};
 use crate::image::{self, Image};
 use crate::place::link;
 use crate::refusal::{Refusal, at, mistake};
-use crate::{recreate, start};
+use crate::{consent, recreate, start};
 use axum::http::Method;
 use client::ApiClient;
-use client::Object;
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use model::{Service, ServiceSpec, UPDATE_LABEL};
 use spec::owner_settings::{self, REACH_LABEL};
 use spec::{ROUTE_LABEL, SIGN_IN_LABEL};
+
+/// Tries of a change that conflicts with another user's.
+const TRIES: usize = 5;
 
 /// A change of a service's specification.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +22,7 @@ enum SpecChange {
     Scale(u64),
     Image(Image),
     Restart,
+    Rollback,
     Environment(Vec<String>),
     /// Closes the ports that lead past the sign-in.
     ClosePorts,
@@ -32,6 +35,7 @@ impl SpecChange {
         match form.act() {
             "scale" => Ok(Self::Scale(form.number("value", 0..=u16::MAX)?.into())),
             "restart" => Ok(Self::Restart),
+            "rollback" => Ok(Self::Rollback),
             "environment" => {
                 let lines = form.raw("value").lines().filter(|line| !line.trim().is_empty());
                 let variables = lines.map(|line| start::variable(line.trim_start()).map(str::to_owned));
@@ -66,6 +70,7 @@ impl SpecChange {
                 is_given.then_some(()).ok_or_else(nothing)?;
             }
             Self::Restart => spec.task_template.force_update += 1,
+            Self::Rollback => {}
             Self::Environment(variables) => {
                 let container = spec.task_template.container_spec.as_mut().ok_or_else(nothing)?;
                 container.env = Some(variables.clone()).filter(|all| !all.is_empty());
@@ -80,14 +85,28 @@ impl SpecChange {
         Ok(())
     }
 
+    /// The spec that a service would get.
+    fn result(&self, service: &Service) -> Result<ServiceSpec, Error> {
+        if let (Self::Rollback, Some(previous)) = (self, &service.previous_spec) {
+            return Ok(previous.clone());
+        }
+        let mut spec = service.spec.clone();
+        self.apply(&mut spec)?;
+        owner_settings::note(&service.spec, &mut spec);
+        Ok(spec)
+    }
+
     fn done(&self, spec: &ServiceSpec) -> String {
         let name = &spec.name;
         match self {
             Self::Scale(0) => format!("{name} is stopped."),
             Self::Scale(1) => format!("{name} is set to 1 replica."),
             Self::Scale(replicas) => format!("{name} is set to {replicas} replicas."),
-            Self::Image(image) => image.with_warning(format!("{name} is updated to {}.", image.short())),
+            Self::Image(image) => {
+                image.with_warning(format!("{name} is being updated to {}.", image.short()))
+            }
             Self::Restart => format!("{name} is restarting."),
+            Self::Rollback => format!("{name} is rolling back to its previous configuration."),
             Self::Environment(_) => {
                 format!("The variables of {name} are saved. It restarts if they have changed.")
             }
@@ -113,54 +132,36 @@ pub(super) async fn on_service(context: &Context, id: &str, form: &Fields) -> Re
             engine.ask(Method::DELETE, &path, None).await?;
             return Ok(Reply::Go("The service is removed.".to_owned(), link(&["apps"])));
         }
-        "rollback" => roll_back(engine, &path).await,
-        "image" => Box::pin(set_image(engine, &path, form.raw("value"))).await,
-        "scale" => Box::pin(scale(engine, &path, &SpecChange::read(form)?)).await,
-        _ => change_service(engine, &path, &SpecChange::read(form)?).await,
+        "image" => Box::pin(set_image(engine, &path, form)).await,
+        _ => {
+            Box::pin(change_service(
+                engine,
+                &path,
+                &SpecChange::read(form)?,
+                form.agreed(),
+            ))
+            .await
+        }
     };
-    Ok(done.map_err(|error| mistake(error, field(form)))?.into())
+    done.map_err(|error| mistake(error, field(form)))
 }
 
-async fn roll_back(engine: &ApiClient, path: &str) -> Result<String, Error> {
-    let service: Object<ServiceSpec> = engine.get(path).await?;
-    let path = format!(
-        "{path}/update?rollback=previous&version={}",
-        service.version.index
-    );
-    engine
-        .ask(Method::POST, &path, Some(serde_json::json!(service.spec)))
-        .await?;
-    Ok(format!(
-        "{} is rolling back to its previous configuration.",
-        service.spec.name
-    ))
-}
-
-/// Refuses a second writer of a volume. A stopped service may get back the replicas that it had.
-async fn scale(engine: &ApiClient, path: &str, wanted: &SpecChange) -> Result<String, Error> {
-    let Service {
-        mut spec,
-        previous_spec,
-        ..
-    } = engine.get(path).await?;
-    let before = previous_spec
-        .filter(|_| spec.replicas() == Some(0))
-        .unwrap_or_else(|| spec.clone());
-    wanted.apply(&mut spec)?;
-    match spec::new_writers(Some(&before), &spec) {
-        Some(risk) => Err(Error::Invalid(format!("Nothing was changed: {risk}."))),
-        None => change_service(engine, path, wanted).await,
-    }
-}
-
-async fn set_image(engine: &ApiClient, path: &str, name: &str) -> Result<String, Error> {
-    let image = image::find(engine, name).await?;
+async fn set_image(engine: &ApiClient, path: &str, form: &Fields) -> Result<Reply, Error> {
+    let image = image::find(engine, form.raw("value")).await?;
     let service: Service = engine.get(path).await?;
     let known = service.spec.image();
     let is_same = known == image.name && known.contains('@');
     match image.no_update(&service.spec.name, (known, service.meta.updated_at), is_same)? {
-        Some(said) => Ok(said),
-        None => change_service(engine, path, &SpecChange::Image(image)).await,
+        Some(said) => Ok(said.into()),
+        None => {
+            Box::pin(change_service(
+                engine,
+                path,
+                &SpecChange::Image(image),
+                form.agreed(),
+            ))
+            .await
+        }
     }
 }
 
@@ -170,18 +171,48 @@ pub(super) async fn follow_tag(engine: &ApiClient, service: &Service) -> Result<
         return Ok(());
     }
     let notify = SpecChange::Label(UPDATE_LABEL, Some("notify".to_owned()));
-    change_service(engine, &format!("/services/{}", service.id), &notify)
-        .await
-        .map(drop)
+    Box::pin(change_service(
+        engine,
+        &format!("/services/{}", service.id),
+        &notify,
+        None,
+    ))
+    .await
+    .map(drop)
 }
 
-async fn change_service(engine: &ApiClient, path: &str, wanted: &SpecChange) -> Result<String, Error> {
-    let change = |spec: &mut ServiceSpec| {
-        let before = spec.clone();
-        wanted.apply(spec).map(|()| owner_settings::note(&before, spec))
-    };
-    let spec = Box::pin(engine.try_change(path, change)).await?;
-    Ok(wanted.done(&spec))
+/// Has the leader review a change, and then asks the user or makes the change. Only the reviewed version of the service is changed.
+async fn change_service(
+    engine: &ApiClient,
+    path: &str,
+    wanted: &SpecChange,
+    agreed: Option<&str>,
+) -> Result<Reply, Error> {
+    let mut retries = 1..TRIES;
+    loop {
+        let service: Box<Service> = engine.get(path).await?;
+        let spec = Box::new(wanted.result(&service)?);
+        let consequences = Box::pin(apps::review_service(engine, Some(&*service), &spec)).await?;
+        if let Some(question) = consent::question(&consequences, agreed) {
+            return Ok(question);
+        }
+        let (query, body) = match wanted {
+            SpecChange::Rollback => ("rollback=previous&", serde_json::to_value(&service.spec)),
+            _ => ("", serde_json::to_value(&*spec)),
+        };
+        let update = format!("{path}/update?{query}version={}", service.meta.version.index);
+        match engine
+            .ask(Method::POST, &update, Some(body.map_err(Error::internal)?))
+            .await
+        {
+            // After another user's change, a rollback would undo that change.
+            Err(error)
+                if error.is(Reason::OutOfSequence)
+                    && *wanted != SpecChange::Rollback
+                    && retries.next().is_some() => {}
+            answer => return answer.map(|_| consent::told(wanted.done(&spec), &consequences).into()),
+        }
+    }
 }
 
 pub(super) async fn on_container(context: &Context, id: &str, form: &Fields) -> Result<Reply, Refusal> {

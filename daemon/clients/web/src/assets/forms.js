@@ -8,12 +8,14 @@ import { Refusal, ask, authorization, reason } from "./requests.js";
 /**
  * @param {HTMLFormElement} form
  * @param {HTMLButtonElement} button
+ * @param {string} agreed The token of the question that the user has agreed to.
  */
-async function send(form, button) {
+async function send(form, button, agreed = "") {
     const body = new URLSearchParams();
     for (const [name, value] of new FormData(form)) if (typeof value === "string") body.append(name, value);
     // Older phones omit the submitter.
     body.append(button.name, button.value);
+    body.append("agreed", agreed);
     const [title, at, hadFocus] = [page.querySelector("h1")?.textContent ?? "", location.hash, document.activeElement === button];
     // If another place is shown by now, a message needs the name of its own.
     const named = (/** @type {string} */ text) => (location.hash === at || text.includes(title) ? text : `${title}: ${text}`);
@@ -26,11 +28,15 @@ async function send(form, button) {
         const file = answer.headers.get("Bramble-File");
         const content = file ? await answer.blob() : await answer.text();
         const download = answer.headers.get("Bramble-Download");
+        const token = answer.headers.get("Bramble-Question");
         if (download) {
             Object.assign(document.createElement("a"), { href: download, download: "" }).click();
         } else if (typeof content !== "string") {
             save(decodeURIComponent(file ?? ""), content);
             finish(form);
+        } else if (token) {
+            showQuestion(form, content, () => send(form, button, token));
+            if (!form.isConnected) tell(named("Nothing was changed: go back there to answer a question."), false);
         } else if (!answer.ok) {
             if (!pointOut(form, content, answer.headers.get("Bramble-Field"))) tell(named(content), false);
         } else if (answer.headers.get("Content-Type")?.startsWith("text/html")) {
@@ -48,6 +54,33 @@ async function send(form, button) {
         if (hadFocus && document.activeElement === document.body) button.focus();
         refresh();
     }
+}
+
+/**
+ * Shows the risks of a form's change, one on each line of `text`. The question outlasts a redraw, but not an edit of the form.
+ * @param {HTMLFormElement} form
+ * @param {string} text
+ * @param {() => void} agree
+ */
+function showQuestion(form, text, agree) {
+    const question = Object.assign(document.createElement("div"), { className: "question", role: "alert", tabIndex: -1 });
+    Object.assign(question.dataset, { plan: "", said: "" });
+    const notes = text.split("\n").map((textContent) => Object.assign(document.createElement("p"), { className: "note bad", textContent }));
+    const cancel = () => {
+        question.remove();
+        // A ticked box must not look as if it were saved.
+        if (form.matches(".line")) finish(form);
+        form.querySelector("button")?.focus();
+    };
+    const buttons = Object.assign(document.createElement("div"), { className: "buttons" });
+    buttons.append(
+        Object.assign(document.createElement("button"), { type: "button", className: "danger", textContent: "Continue anyway", onclick: agree }),
+        Object.assign(document.createElement("button"), { type: "button", textContent: "Cancel", onclick: cancel }),
+    );
+    question.append(...notes, buttons);
+    tell("", true);
+    form.append(question);
+    question.focus();
 }
 
 /**

@@ -3,7 +3,7 @@
 use super::file;
 use super::forms::{Target, input, select};
 use super::parts::{self, head, icon};
-use crate::actions::compose::UPGRADE;
+use crate::actions::compose::{START_UNSAVED, UPGRADE};
 use crate::app::App;
 use crate::boards::size;
 use crate::lookups::Query;
@@ -110,7 +110,7 @@ fn questions(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
         }
         @match versions {
             Ok(versions) => {
-                @let last = versions.first().map(|version| &version.source);
+                @let last = Version::current(&versions).map(|version| &version.source);
                 @let fields = html! {
                     @if last.is_some_and(|last| ready.is_origin_of(last)) {
                         p.note.calm { "Installing this app again changes only these settings. It keeps its data and its file." }
@@ -273,24 +273,16 @@ fn upgrade(ready: &Ready, differs: bool) -> Markup {
 pub(crate) fn upgrade_plan(check: &Check, current: Option<&Source>, unsaved: &[String]) -> Markup {
     let buttons = html! {
         @if unsaved.is_empty() {
-            button.first name="act" value="start" { "Apply" }
+            (file::buttons(check, true))
         } @else {
             p.note { "A newer program may change its data for good. There is no backup of " (model::first_names(unsaved)) " from the last hour." }
             div.buttons {
                 button.first name="act" value="back-up" { "Back up first" }
-                button.danger name="act" value="start-unsaved" { "Apply without a backup" }
+                button.danger name="act" value=(START_UNSAVED) { "Apply without a backup" }
             }
         }
     };
     html! { div data-plan { (file::problems(&check.problems, "")) @if check.is_ready() { (file::changes(check, current)) (buttons) } } }
-}
-
-/// The reasons why a ready app was not installed. Its form has no plan at which the user could agree to a question.
-pub(crate) fn refused(check: &Check) -> Markup {
-    html! {
-        (file::problems(&check.problems, ""))
-        @if check.is_ready() { p.note.bad { "Nothing was changed. To go on all the same, run bramble app install " (check.name) "." } }
-    }
 }
 
 /// The result of an installation. The passwords cannot be read again.

@@ -3,11 +3,14 @@
 use super::difference;
 use super::forms::{Target, check_box, input};
 use super::parts::{self, fold};
-use crate::actions::compose::{EMPTY, FILE, FOLDER, KEEP, PLAN, PROFILE, SECRET, VARIABLE, keeps_volumes};
+use crate::actions::compose::{
+    EMPTY, FILE, FOLDER, KEEP, PLAN, PROFILE, SECRET, START_UNSAVED, VARIABLE, keeps_volumes, starts,
+};
+use crate::boards::Level;
 use crate::form::Fields;
 use crate::lookups::Query;
 use crate::view::View;
-use apps::{Action, Check, Content, Field, Problem, Severity, Source, Value, Version};
+use apps::{Action, Check, Content, Field, Outcome, Problem, Severity, Source, Value, Version};
 use maud::{Markup, html};
 
 const NO_FILE: &str = "The cluster does not have this app's file, because the docker command has deployed it. Paste the file to keep and edit it here.";
@@ -18,7 +21,7 @@ pub(super) fn tab(view: &View<'_>, name: &str) -> Markup {
         @match view.get::<Vec<Version>>(Query::Versions(name.to_owned())) {
             Ok(versions) => {
                 @if versions.is_empty() { p.note.calm { (NO_FILE) } }
-                (editor(Some(name), versions.first()))
+                (editor(Some(name), Version::current(&versions)))
             }
             Err(note) => (note),
         }
@@ -170,7 +173,7 @@ pub(crate) fn problems(problems: &[Problem], prefix: &str) -> Markup {
             };
             @let class = match problem.severity {
                 Severity::Error | Severity::Question => "note bad",
-                Severity::Warning => "note",
+                Severity::Caution | Severity::Warning => "note",
                 Severity::Note => "note calm",
             };
             p class=(class) data-field=[(problem.severity == Severity::Error).then_some(field)] data-line=[problem.line.filter(|_| problem.field == Field::File)] {
@@ -181,12 +184,12 @@ pub(crate) fn problems(problems: &[Problem], prefix: &str) -> Markup {
     }
 }
 
-/// The result of a check. `current`: the source of the app's newest version.
+/// The result of a check. `current`: the source of the app's current version.
 pub(crate) fn checked(check: &Check, current: Option<&Source>, form: &Fields) -> Markup {
     html! {
         @if form.has("file") { (inputs(&check.source, Some(check), form)) }
         div data-plan {
-            @if form.act() == "start" && check.is_ready() { p.note { "Nothing was applied, as you had not seen this plan. Read it, and apply again." } }
+            @if starts(form) && check.is_ready() { p.note { "Nothing was applied, as you had not seen this plan. Read it, and apply again." } }
             (problems(&check.problems, VARIABLE))
             @if check.is_ready() {
                 @if !form.has("file") { h2 { "If you go back" } }
@@ -208,20 +211,21 @@ pub(super) fn changes(check: &Check, current: Option<&Source>) -> Markup {
     }
 }
 
-fn buttons(check: &Check, exists: bool) -> Markup {
+pub(super) fn buttons(check: &Check, exists: bool) -> Markup {
     let label = if exists {
         "Apply".to_owned()
     } else {
         format!("Start {}", check.name)
     };
     html! {
-        @if check.questions().next().is_none() {
-            button.first name="act" value="start" { (label) }
-        } @else {
-            div.buttons {
+        div.buttons {
+            @if check.risks().next().is_none() {
+                button.first name="act" value="start" { (label) }
+            } @else {
                 @if check.can_keep_volumes { button.first name="act" value=(KEEP) { "Keep the present volumes" } }
                 button.danger name="act" value="start" { (label) " all the same" }
             }
+            @if check.is_update() { button.danger name="act" value=(START_UNSAVED) { (label) " without a backup" } }
         }
     }
 }
@@ -249,8 +253,15 @@ pub(super) fn versions(view: &View<'_>, name: &str) -> Markup {
         Ok(versions) => versions,
         Err(note) => return note,
     };
-    let check =
-        html! { button name="act" value="check" { "Go back to this version …" } div data-result data-own {} };
+    let current = versions.iter().position(|version| !version.is_undone());
+    let check = |version: &Version| {
+        let label = if version.is_undone() {
+            "Try this version again …"
+        } else {
+            "Go back to this version …"
+        };
+        html! { button name="act" value="check" { (label) } div data-result data-own {} }
+    };
     html! {
         @if versions.is_empty() { p.none { (NO_FILE) } }
         @for (at, version) in versions.iter().enumerate() {
@@ -258,14 +269,15 @@ pub(super) fn versions(view: &View<'_>, name: &str) -> Markup {
             section.card id={ "version-" (number) } {
                 div.title {
                     h2 { "Version " (number) }
-                    @if at == 0 { (parts::state(crate::boards::Level::Well, "current")) }
-                    p.quiet { (view.time(version.created_at)) }
+                    @if Some(at) == current { (parts::state(Level::Quiet, "current")) }
+                    @if let Some(outcome) = version.outcome { (parts::state(if outcome == Outcome::Ran { Level::Well } else { Level::Bad }, outcome.as_str())) }
+                    p.quiet { (view.time(version.created_at)) @if let Some(author) = &version.author { ", by " (author) } }
                 }
-                @match versions.get(at + 1) {
+                @match Version::current(&versions[at + 1..]) {
                     Some(before) => (difference::of_sources(&before.source, &version.source)),
                     None => (fold(&format!("file-{number}"), "Its file", html! { pre.text { (version.source.file) } })),
                 }
-                @if at > 0 { (Target("/stack", &[("name", name), ("version", &number)]).form(&format!("back-{number}"), "fields wide", check.clone())) }
+                @if Some(at) != current { (Target("/stack", &[("name", name), ("version", &number)]).form(&format!("back-{number}"), "fields wide", check(version))) }
             }
         }
     }

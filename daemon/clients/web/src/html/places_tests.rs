@@ -49,7 +49,7 @@ fn answer(query: &Query) -> Option<Value> {
             file: file.to_owned(),
             ..apps::Source::default()
         };
-        json!({ "number": number, "created_at": model::Timestamp::UNIX_EPOCH, "source": source })
+        json!({ "number": number, "created_at": model::Timestamp::UNIX_EPOCH, "source": source, "author": EVIL, "outcome": "Ran" })
     };
     Some(match query {
         Query::Versions(_) => json!([version(2, EVIL), version(1, "")]),

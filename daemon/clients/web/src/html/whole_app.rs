@@ -5,6 +5,7 @@ use super::parts::{fact, fold, joined};
 use super::storage;
 use crate::app::App;
 use crate::order;
+use crate::place::link;
 use crate::view::View;
 use management::api;
 use management::{AppStatus, AppVolume, RecoveryOffer};
@@ -24,6 +25,7 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
     let hidden = [("name", app.name)];
     let (target, is_whole) = (Target(TO, &hidden), status.lost_boards.is_empty());
     html! {
+        (update(&status))
         section.card #whole-app {
             @if is_whole { p { (status.survival()) } }
             @if status.titled_volumes().next().is_some() { dl.facts { @for (title, volume) in status.titled_volumes() { (fact(&title, &place(view, volume))) } } }
@@ -42,6 +44,17 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
             }
         }
         (super::entrances::card(view, &status))
+    }
+}
+
+/// Running tasks may be the old ones: an update holds the new tasks back, or has gone back.
+fn update(status: &AppStatus) -> Markup {
+    html! {
+        @if let Some(id) = &status.update {
+            p.note.calm { "An update is under way: " a href=(link(&["activity", "operation", id.as_str()])) { "see its progress" } "." }
+        } @else if let Some(number) = ::apps::undone_version(&status.app) {
+            p.note { "Version " (number) " was undone, and the app has its previous services again. " a href=(link(&["activity"])) { "Activity" } " has the cause." }
+        }
     }
 }
 

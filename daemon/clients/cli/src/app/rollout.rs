@@ -1,0 +1,123 @@
+//! The wait for an app's services, and for the update that protects a deployment.
+
+use super::report;
+use crate::operation::{Follower, patiently};
+use anyhow::{anyhow, bail};
+use apps::{Outcome, Version, Waiting};
+use client::ApiClient;
+use client::operations::check_done;
+use management::{Operation, OperationState, Phase};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of polls in a row at which all services must run: a program that crashes at its start also runs for a moment.
+const STABLE_POLLS: usize = 3;
+
+/// The version that a command waits for.
+#[derive(Clone, Copy)]
+pub(super) struct Deployed {
+    pub number: u32,
+    /// False if the app had this version already.
+    pub is_new: bool,
+}
+
+/// Waits until all services run, or one has failed for good.
+pub(super) async fn wait_until_running(api: &ApiClient, name: &str) -> anyhow::Result<()> {
+    Box::pin(wait(api, name, None)).await
+}
+
+/// Before the watch, and on the way back, the running tasks are the old ones.
+fn is_watching(update: &Operation) -> bool {
+    (update.status.state, update.status.phase) == (OperationState::Running, Phase::Watching)
+}
+
+/// [`wait_until_running`]. A deployment's update is followed until the new tasks run, or the app has gone back.
+pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Option<Deployed>) -> anyhow::Result<()> {
+    let (mut told, mut stable) = (BTreeMap::new(), 0);
+    let (mut follower, mut error): (Option<Follower>, Option<String>) = (None, None);
+    loop {
+        // The tasks are read first, so that the update and the outcome tell whether they are those of a way back.
+        let waiting = match deployed.is_some_and(|deployed| deployed.is_new) {
+            true => patiently(|| apps::waiting_after_deployment(api, name)).await?,
+            false => patiently(|| apps::waiting(api, name)).await?,
+        };
+        if let Some(following) = &mut follower {
+            let update = Box::pin(following.until(is_watching)).await?;
+            if update.status.state.has_ended() {
+                (follower, error, stable) = (
+                    None,
+                    check_done(&update).err().map(|not_done| not_done.message),
+                    0,
+                );
+                continue;
+            }
+        }
+        let status = patiently(|| apps::status(api, name)).await?.unwrap_or_default();
+        if let Some(Deployed { number, .. }) = deployed.filter(|_| follower.is_none()) {
+            if let Some(id) = &status.update {
+                follower = Some(Follower::new(api, id.as_str()));
+                continue;
+            }
+            if Outcome::of(&status.app, number) == Some(Outcome::Undone) {
+                return Err(Box::pin(undone(api, name, number, error)).await);
+            }
+        }
+        if let Some(refusal) = status.app.start_refusal().filter(|_| !waiting.is_empty()) {
+            bail!("{refusal}");
+        }
+        // An update judges failures itself, and goes back.
+        if let Some(failed) = waiting.iter().find(|one| one.has_failed && follower.is_none()) {
+            return Err(Box::pin(does_not_start(api, name, failed)).await);
+        }
+        stable = if waiting.is_empty() { stable + 1 } else { 0 };
+        if stable == STABLE_POLLS {
+            println!("{name} is running.");
+            if let Some(id) = &status.update {
+                println!(
+                    "The cluster keeps watching {name}, and goes back if it fails: see bramble operation follow {id}"
+                );
+            }
+            return Ok(());
+        }
+        for one in waiting {
+            if told.insert(one.service.clone(), one.reason.clone()).as_ref() != Some(&one.reason) {
+                eprintln!("{}: {}", one.service, one.reason.replace(char::is_control, " "));
+            }
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+async fn undone(api: &ApiClient, name: &str, number: u32, error: Option<String>) -> anyhow::Error {
+    let cause = error.unwrap_or_else(|| "see bramble operation ls".to_owned());
+    let mut sentences = vec![format!(
+        "version {number} of {name} was undone, and the app has its previous services again: {cause}."
+    )];
+    let all = apps::list(api).await.unwrap_or_default();
+    sentences.extend(
+        all.iter()
+            .filter(|app| app.name == name)
+            .filter_map(report::choice_after_failure),
+    );
+    anyhow!(sentences.join(" "))
+}
+
+async fn does_not_start(
+    api: &ApiClient,
+    name: &str,
+    Waiting { service, reason, .. }: &Waiting,
+) -> anyhow::Error {
+    let all = apps::versions(api, name).await.unwrap_or_default();
+    let target = Version::rollback_target(&all).filter(|target| Some(*target) != Version::current(&all));
+    let advice = target.map(|target| {
+        format!(
+            "; bramble app rollback {name} goes back to version {}",
+            target.number
+        )
+    });
+    anyhow!(
+        "{service} does not start: {reason}. See docker service logs {service}{}",
+        advice.unwrap_or_default()
+    )
+}
