@@ -247,6 +247,15 @@ fn a_container_gets_another_image(browser: &mut Browser, board: &Board) -> Resul
         }
         browser.fill(&format!("{form} input"), image)?;
         browser.click("[value=image]")?;
+        // A new image for the volume's files may raise a question first.
+        let is_asked = "document.querySelector('.question') !== null";
+        browser.until(&format!(
+            "{is_asked} || document.body.innerText.includes({})",
+            json!(said)
+        ))?;
+        if browser.value(is_asked)? == true {
+            browser.click(".question .danger")?;
+        }
         browser.sees(said)?;
         let shown = docker(
             board,
@@ -299,10 +308,10 @@ fn an_edited_app_takes_the_catalogs_file(lab: &Lab, browser: &mut Browser) -> Re
     browser.sees("is applied")?;
     page::go(browser, "/add/ready/pi-hole")?;
     browser.click("#upgrade-form button[value=check]")?;
-    browser.sees("There is no backup of")?;
+    browser.sees("What happens")?;
     page::audit(browser, "upgrade")?;
     contains(&file()?, "my edit")?;
-    browser.click("#upgrade-form button[value=start-unsaved]")?;
+    browser.click("#upgrade-form button[value=start]")?;
     browser.sees("is installed")?;
     anyhow::ensure!(!file()?.contains("my edit"), "the app has its edited file");
     Ok(())

@@ -39,6 +39,9 @@ fn a_setting_survives_an_edit_of_the_file(lab: &Lab, browser: &mut Browser) -> R
     page::go(browser, "/apps/wiki/settings")?;
     browser.click("form[id^=reach] [type=checkbox]")?;
     browser.click("[value=reach]")?;
+    browser.sees("Continue anyway")?;
+    page::audit(browser, "question")?;
+    browser.click(".question .danger")?;
     until(lab, lab.board(1), INSPECT, |spec| spec.contains(REACH))?;
     page::go(browser, "/apps/wiki/file")?;
     apply(browser, &format!("{WIKI}    environment: [COLOUR=red]\n"), 2)?;

@@ -5,6 +5,7 @@ use crate::check::Check;
 use crate::plan::{Action, Kind};
 use crate::{APP_LABEL, cluster, deployment, secrets, versions};
 use client::ApiClient;
+use management::AppStatus;
 use model::errdefs::Error;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
@@ -32,10 +33,15 @@ pub async fn apply(api: &ApiClient, check: &Check) -> Result<u32, Error> {
 /// Removes old versions, and the objects that neither a version nor the rollback of a service needs.
 async fn tidy(api: &ApiClient, check: &Check) {
     let (app, cluster) = (check.name.as_str(), &check.cluster);
-    let status = crate::status(api, app).await;
-    let may_go_back = status.map_or(true, |status| {
-        status.is_some_and(|status| status.update.is_some())
-    });
+    let is_updating = |status: &AppStatus| status.update.is_some();
+    // An update that began earlier may go back to specs that no service shows any more.
+    if cluster.status.as_ref().is_some_and(is_updating) {
+        return;
+    }
+    let may_go_back = match crate::status(api, app).await {
+        Ok(status) => status.as_ref().is_some_and(is_updating),
+        Err(_) => true,
+    };
     let older = versions::retained(&cluster.versions);
     let mut needed: BTreeSet<&str> = check.wanted.configs.keys().map(String::as_str).collect();
     needed.extend(

@@ -5,7 +5,7 @@ use crate::operation::{Follower, patiently};
 use anyhow::{anyhow, bail};
 use apps::{Outcome, Version, Waiting};
 use client::ApiClient;
-use client::operations::check_done;
+use client::operations::{NotDone, check_done};
 use management::{Operation, OperationState, Phase};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,6 +22,22 @@ pub(super) struct Deployed {
     pub is_new: bool,
 }
 
+impl Deployed {
+    /// The message if the version has not taken effect. `ending`: that of the update, unless it is done or was over before the first poll.
+    fn failure(self, name: &str, outcome: Option<Outcome>, ending: Option<NotDone>) -> Option<String> {
+        if outcome == Some(Outcome::Undone) {
+            let cause = ending.map_or_else(|| "see bramble operation ls".to_owned(), |ending| ending.message);
+            return Some(format!(
+                "version {} of {name} was undone, and the app has its previous services again: {cause}",
+                self.number
+            ));
+        }
+        // A deployment may cancel an earlier update.
+        let failed = ending.filter(|ending| self.is_new && ending.state == OperationState::Failed);
+        failed.map(|ending| ending.message)
+    }
+}
+
 /// Waits until all services run, or one has failed for good.
 pub(super) async fn wait_until_running(api: &ApiClient, name: &str) -> anyhow::Result<()> {
     Box::pin(wait(api, name, None)).await
@@ -35,7 +51,7 @@ fn is_watching(update: &Operation) -> bool {
 /// [`wait_until_running`]. A deployment's update is followed until the new tasks run, or the app has gone back.
 pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Option<Deployed>) -> anyhow::Result<()> {
     let (mut told, mut stable) = (BTreeMap::new(), 0);
-    let (mut follower, mut error): (Option<Follower>, Option<String>) = (None, None);
+    let (mut follower, mut ended): (Option<Follower>, Option<Box<Operation>>) = (None, None);
     loop {
         // The tasks are read first, so that the update and the outcome tell whether they are those of a way back.
         let waiting = match deployed.is_some_and(|deployed| deployed.is_new) {
@@ -45,22 +61,22 @@ pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Option<Deployed>
         if let Some(following) = &mut follower {
             let update = Box::pin(following.until(is_watching)).await?;
             if update.status.state.has_ended() {
-                (follower, error, stable) = (
-                    None,
-                    check_done(&update).err().map(|not_done| not_done.message),
-                    0,
-                );
+                (follower, ended, stable) = (None, Some(update), 0);
                 continue;
             }
         }
         let status = patiently(|| apps::status(api, name)).await?.unwrap_or_default();
-        if let Some(Deployed { number, .. }) = deployed.filter(|_| follower.is_none()) {
-            if let Some(id) = &status.update {
+        let update = status
+            .update
+            .filter(|id| ended.as_ref().is_none_or(|ended| ended.id != *id));
+        if let Some(deployed) = deployed.filter(|_| follower.is_none()) {
+            if let Some(id) = &update {
                 follower = Some(Follower::new(api, id.as_str()));
                 continue;
             }
-            if Outcome::of(&status.app, number) == Some(Outcome::Undone) {
-                return Err(Box::pin(undone(api, name, number, error)).await);
+            let ending = ended.as_deref().and_then(|ended| check_done(ended).err());
+            if let Some(text) = deployed.failure(name, Outcome::of(&status.app, deployed.number), ending) {
+                return Err(Box::pin(with_advice(api, name, text)).await);
             }
         }
         if let Some(refusal) = status.app.start_refusal().filter(|_| !waiting.is_empty()) {
@@ -73,7 +89,7 @@ pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Option<Deployed>
         stable = if waiting.is_empty() { stable + 1 } else { 0 };
         if stable == STABLE_POLLS {
             println!("{name} is running.");
-            if let Some(id) = &status.update {
+            if let Some(id) = &update {
                 println!(
                     "The cluster keeps watching {name}, and goes back if it fails: see bramble operation follow {id}"
                 );
@@ -89,18 +105,15 @@ pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Option<Deployed>
     }
 }
 
-async fn undone(api: &ApiClient, name: &str, number: u32, error: Option<String>) -> anyhow::Error {
-    let cause = error.unwrap_or_else(|| "see bramble operation ls".to_owned());
-    let mut sentences = vec![format!(
-        "version {number} of {name} was undone, and the app has its previous services again: {cause}."
-    )];
+async fn with_advice(api: &ApiClient, name: &str, failure: String) -> anyhow::Error {
+    let mut sentences = vec![failure];
     let all = apps::list(api).await.unwrap_or_default();
     sentences.extend(
         all.iter()
             .filter(|app| app.name == name)
             .filter_map(report::choice_after_failure),
     );
-    anyhow!(sentences.join(" "))
+    anyhow!(sentences.join(". "))
 }
 
 async fn does_not_start(
@@ -120,4 +133,32 @@ async fn does_not_start(
         "{service} does not start: {reason}. See docker service logs {service}{}",
         advice.unwrap_or_default()
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deployment_fails_only_with_its_own_version() {
+        for (is_new, outcome, state, has_failed) in [
+            (true, Some(Outcome::Undone), None, true),
+            (
+                false,
+                Some(Outcome::Undone),
+                Some(OperationState::Cancelled),
+                true,
+            ),
+            (true, None, Some(OperationState::Failed), true),
+            (true, None, Some(OperationState::Cancelled), false),
+            (false, Some(Outcome::Ran), Some(OperationState::Failed), false),
+        ] {
+            let ending = state.map(|state| NotDone {
+                state,
+                message: String::new(),
+            });
+            let failure = Deployed { number: 2, is_new }.failure("shop", outcome, ending);
+            assert_eq!(failure.is_some(), has_failed, "{is_new} {outcome:?} {state:?}");
+        }
+    }
 }

@@ -102,9 +102,7 @@ impl SpecChange {
             Self::Scale(0) => format!("{name} is stopped."),
             Self::Scale(1) => format!("{name} is set to 1 replica."),
             Self::Scale(replicas) => format!("{name} is set to {replicas} replicas."),
-            Self::Image(image) => {
-                image.with_warning(format!("{name} is being updated to {}.", image.short()))
-            }
+            Self::Image(image) => image.with_warning(format!("{name} is updated to {}.", image.short())),
             Self::Restart => format!("{name} is restarting."),
             Self::Rollback => format!("{name} is rolling back to its previous configuration."),
             Self::Environment(_) => {
@@ -229,10 +227,9 @@ pub(super) async fn on_container(context: &Context, id: &str, form: &Fields) -> 
         "image" => {
             let refusal = |error| mistake(error, field(form));
             let image = image::find(engine, form.raw("value")).await.map_err(refusal)?;
-            Ok(Box::pin(recreate::update(engine, id, &image))
+            Box::pin(recreate::update(engine, id, &image, form.agreed()))
                 .await
-                .map_err(refusal)?
-                .into())
+                .map_err(refusal)
         }
         "remove" => {
             engine

@@ -8,6 +8,8 @@
 
 mod request;
 
+use crate::consent;
+use crate::form::Reply;
 use crate::image::Image;
 use axum::http::Method;
 use bytes::Bytes;
@@ -45,29 +47,39 @@ impl OldImage {
     }
 }
 
-/// Changes a container's image, and returns a message for the user.
+/// Changes a container's image. The leader reviews the creation of the new container, and a person is asked about its warnings.
 ///
 /// # Errors
 /// The API's error, and the state that the container was left in.
-pub(crate) async fn update(engine: &ApiClient, id: &str, image: &Image) -> Result<String, Error> {
+pub(crate) async fn update(
+    engine: &ApiClient,
+    id: &str,
+    image: &Image,
+    agreed: Option<&str>,
+) -> Result<Reply, Error> {
     let old: Container = engine.get(&format!("/containers/{id}/json")).await?;
     let name = old.name.trim_start_matches('/').to_owned();
     let was: OldImage = engine.get(&format!("/images/{}/json", old.image)).await?;
     let current = (old.config.image.as_str(), old.created);
     if let Some(said) = image.no_update(&name, current, was.is(image))? {
-        return Ok(said);
+        return Ok(said.into());
     }
     check(engine, &old).await?;
     let (id, runs, restart) = (old.id.clone(), old.state.running, old.host_config.restart_policy);
     let request = request(old, &was.config.unwrap_or_default(), &image.name);
+    let (new, warnings) = create(engine, &format!("{name}-new"), &request).await?;
     let replacement = Replacement {
-        new: create(engine, &format!("{name}-new"), &request).await?,
+        new,
         engine,
         name: &name,
         old: &id,
         runs,
         restart,
     };
+    if let Some(question) = consent::ask(&warnings, false, agreed) {
+        replacement.remove(&replacement.new).await?;
+        return Ok(question);
+    }
     match replacement.carry_out().await {
         Ok(()) => {}
         Err(Error::Unavailable(away)) => {
@@ -85,25 +97,30 @@ pub(crate) async fn update(engine: &ApiClient, id: &str, image: &Image) -> Resul
     }
     let done = image.with_warning(format!("{name} has the image {} now.", image.short()));
     match replacement.remove(&id).await {
-        Ok(()) => Ok(done),
+        Ok(()) => Ok([vec![done], warnings].concat().join(" ").into()),
         Err(error) => Err(Error::Conflict(format!(
             "{done} The old container still exists, as {name}-old: {error}"
         ))),
     }
 }
 
-/// Creates a container, which pulls the image on its board. Returns the container's ID.
-async fn create(engine: &ApiClient, name: &str, request: &CreateRequest) -> Result<String, Error> {
+/// Creates a container, which pulls the image on its board. Returns the container's ID, and the warnings.
+async fn create(
+    engine: &ApiClient,
+    name: &str,
+    request: &CreateRequest,
+) -> Result<(String, Vec<String>), Error> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
     struct Created {
         id: String,
+        warnings: Option<Vec<String>>,
     }
     let request = serde_json::to_value(request).map_err(Error::internal)?;
     let path = format!("/containers/create?name={name}");
     let created = engine.ask(Method::POST, &path, Some(request)).await?;
     let created: Created = serde_json::from_slice(&created).map_err(Error::internal)?;
-    Ok(created.id)
+    Ok((created.id, created.warnings.unwrap_or_default()))
 }
 
 /// The replacement of one container by another.

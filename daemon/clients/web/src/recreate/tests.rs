@@ -101,7 +101,10 @@ fn volumes_stay_whoever_named_them() {
 async fn create(RawQuery(query): RawQuery, Json(request): Json<Value>) -> (StatusCode, Json<Value>) {
     assert_eq!(query.as_deref(), Some("name=db-new"));
     assert_eq!(request["Image"], "postgres:17@sha256:11");
-    (StatusCode::CREATED, Json(json!({ "Id": "new" })))
+    (
+        StatusCode::CREATED,
+        Json(json!({ "Id": "new", "Warnings": ["No backup."] })),
+    )
 }
 
 /// An Engine API with the old container; the new one is in this state. It notes what it is asked for, and refuses first in these ways.
@@ -152,6 +155,22 @@ fn image(digest: &str) -> Image {
     }
 }
 
+/// An update by a script, which is not asked.
+async fn update(engine: &ApiClient, id: &str, image: &Image) -> Result<String, Error> {
+    match Box::pin(super::update(engine, id, image, None)).await? {
+        Reply::Said(said) => Ok(said),
+        _ => panic!("the reply is no message"),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_person_is_asked_before_the_old_container_stops() {
+    let (engine, asked) = engine(old(), json!({}), json!([]), &[]);
+    let reply = Box::pin(super::update(&engine, OLD, &image("11"), Some(""))).await;
+    assert!(matches!(reply, Ok(Reply::Question(text, _)) if text == "No backup."));
+    assert_eq!(*asked.lock().unwrap(), ["remove new"]);
+}
+
 /// The steps until the new container runs.
 fn steps() -> Vec<String> {
     vec![
@@ -170,7 +189,7 @@ async fn the_old_container_goes_once_the_new_one_runs() {
     let new = json!({ "State": { "Running": true } });
     let (engine, asked) = engine(old(), new, json!([]), &[]);
     let said = update(&engine, OLD, &image("11")).await.unwrap();
-    assert_eq!(said, "db has the image postgres:17 now.");
+    assert_eq!(said, "db has the image postgres:17 now. No backup.");
     let removed = [steps(), vec![format!("remove {OLD}")]].concat();
     assert_eq!(*asked.lock().unwrap(), removed);
 }
