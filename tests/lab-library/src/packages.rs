@@ -39,6 +39,17 @@ pub fn compose() -> Result<PathBuf> {
     Ok(docker_plugins().join("docker-compose"))
 }
 
+/// A current Docker Compose, as users have it on their computers; none on a machine without micromamba.
+///
+/// # Errors
+/// When its package cannot be had.
+pub fn current_compose() -> Result<Option<PathBuf>> {
+    let folder = on_path("micromamba")
+        .map(|_| conda("docker-compose=5"))
+        .transpose()?;
+    Ok(folder.map(|folder| folder.join("bin/docker-compose")))
+}
+
 /// The folder of the docker command's plugins that has [`compose`], which `cargo lab setup` fetches.
 pub(crate) fn docker_plugins() -> PathBuf {
     tools().join("debian-docker-compose/usr/libexec/docker/cli-plugins")

@@ -1,5 +1,6 @@
 //! Checks a source against a cluster, and says what deploying it would do.
 
+mod loading;
 mod planning;
 
 use crate::api::{empty_cluster, members};
@@ -9,18 +10,14 @@ use crate::load::{self, DOT_ENV, Loaded};
 use crate::loader::Loader;
 use crate::plan::{Action, Kind, Step};
 use crate::problem::{Field, Problem, Severity, has_error};
-use crate::source::{Content, Source, Value};
-use crate::translate::{Wanted, translate};
+use crate::source::Source;
+use crate::translate::Wanted;
 use crate::variables::{self, Variable};
-use crate::{data, lines, names, paths, secrets, text};
+use crate::{data, env_files, lines, names, paths, secrets, text};
 use client::ApiClient;
 use management::{Consequence, ConsequenceKind, Verdict};
-use model::Hidden;
 use model::errdefs::Error;
 use std::collections::BTreeSet;
-
-/// Loading again after values have changed between plain and secret may show further such values, but not for ever.
-const MAX_ROUNDS: usize = 5;
 
 /// The result of a check.
 #[derive(Default)]
@@ -302,62 +299,14 @@ impl Check {
         self.problems.extend(load::obey_settings(&mut self.source));
         let loaded = self.load(loader, &app).await?;
         self.describe(&loaded);
-        if loaded.project.is_none() {
+        let Some(project) = loaded.project else {
             return Ok(());
-        }
-        self.profiles = load::profiles(loader, &app, &self.source).await?;
-        Box::pin(self.make_plan(api, &app)).await
-    }
-
-    /// Loads and translates the source, until each of its values is as secret as it can be.
-    async fn load(&mut self, loader: &Loader, app: &str) -> Result<Loaded, Error> {
-        let mut rounds = 1..MAX_ROUNDS;
-        loop {
-            self.source.demote_empty_secrets();
-            let mut loaded = load::load(loader, app, &self.source).await?;
-            self.wanted = loaded
-                .project
-                .as_ref()
-                .map(|project| translate(app, &self.source, project, &self.cluster))
-                .unwrap_or_default();
-            loaded.needed.append(&mut self.wanted.needed);
-            if rounds.next().is_none() || !self.sort_secrets(&loaded) {
-                return Ok(loaded);
-            }
-        }
-    }
-
-    /// Makes secret what the file uses as a secret, and plain what can't be secret. Returns true if the source has changed.
-    fn sort_secrets(&mut self, loaded: &Loaded) -> bool {
-        let before = self.source.clone();
-        for (name, value) in &mut self.source.variables {
-            match (&*value, self.wanted.secret_variables.contains(name)) {
-                (Value::Plain(text), true) if !text.is_empty() => {
-                    *value = Value::Secret(Hidden::new(text.clone()))
-                }
-                (Value::Secret(text), false) if loaded.needed.contains(name) => {
-                    *value = Value::Plain(text.reveal().clone());
-                    let text = format!(
-                        "{name} is not kept as a secret, since the file uses it in a label or another setting that every role can read."
-                    );
-                    self.problems
-                        .push(Problem::new(Severity::Warning, None, text).of(Field::Variable(name.clone())));
-                }
-                _ => {}
-            }
-        }
-        for (path, file) in &mut self.source.files {
-            match &file.content {
-                Content::Plain(bytes) if self.wanted.secret_files.contains(path) && !bytes.is_empty() => {
-                    file.content = Content::Secret(Hidden::new(bytes.clone()));
-                }
-                _ => {}
-            }
-        }
-        if let Some(project) = &loaded.project {
-            secrets::lift(&mut self.source, project, &self.wanted.mounted);
-        }
-        self.source != before
+        };
+        self.profiles = match loaded.profiles {
+            Some(stored) => stored,
+            None => load::profiles(loader, &app, &self.source).await?,
+        };
+        Box::pin(self.make_plan(api, &app, project)).await
     }
 
     /// Lists the inputs, and the problems of loading.
@@ -382,7 +331,7 @@ impl Check {
             self.problems
                 .push(Problem::error(None, text).of(Field::Variable(name.clone())));
         }
-        let optional = load::optional_files(&self.source.file);
+        let optional = env_files::optional(&self.source);
         let named: BTreeSet<&String> = loaded
             .missing
             .iter()
@@ -403,6 +352,13 @@ impl Check {
                 let text = format!("The file {} is missing.{other}", paths::shown(path));
                 self.problems
                     .push(Problem::error(line, text).of(Field::NamedFile(path.clone())));
+            }
+            if file.is_some() && loaded.missing.contains(path) {
+                let text = format!(
+                    "{} is kept as a secret file, so no service gets variables from it. Put the variables into an env_file of their own.",
+                    paths::shown(path)
+                );
+                self.problems.push(Problem::new(Severity::Warning, line, text));
             }
             let secret = file.is_some_and(|file| file.is_secret()) || self.wanted.secret_files.contains(path);
             self.files.push(NamedFile {

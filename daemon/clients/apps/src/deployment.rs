@@ -94,5 +94,6 @@ fn record(check: &Check) -> Record {
     Record {
         replaced_images: replaced.map(|old| (old.name.clone(), Pinned::of(old))).collect(),
         data: data.filter(|(_, places)| !places.is_empty()).collect(),
+        project: check.kept.project.clone(),
     }
 }

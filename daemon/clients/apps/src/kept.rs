@@ -3,6 +3,7 @@
 use crate::cluster::{self, Cluster};
 use crate::problem::{Field, Problem};
 use crate::source::{Content, Source, Value};
+use crate::stored_project::StoredProject;
 use crate::translate::{OF_FILE, OF_VARIABLE};
 use crate::{APP_LABEL, names};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -18,6 +19,8 @@ use std::collections::BTreeMap;
 pub(crate) struct Kept {
     /// The source as it is stored: without secret values.
     pub source: Source,
+    /// Its project, unless that can't be stored.
+    pub project: Option<StoredProject>,
     /// The secrets' real names, by those in the translation.
     pub names: BTreeMap<String, String>,
     /// The values of the secrets to create, in base 64.

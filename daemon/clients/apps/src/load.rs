@@ -1,10 +1,12 @@
 //! Loads a source with Compose: `.env`, variables, `extends`, `include`, anchors and profiles are resolved there.
 
 use crate::api::members;
-use crate::loader::{Files, Loader};
+use crate::dotenv::{self, Format};
+use crate::env_files::{self, EnvFiles};
+use crate::loader::{Files, Loader, Output};
 use crate::problem::{Field, Problem, Severity};
 use crate::source::{Content, Source, Value};
-use crate::{lines, loader_errors, paths, secrets, text, variables};
+use crate::{lift, lines, loader_errors, paths, secrets, text, variables};
 use model::Hidden;
 use model::errdefs::Error;
 use serde_json::Value as Json;
@@ -29,7 +31,12 @@ pub(crate) struct Loaded {
     pub unset: Vec<String>,
     /// Secret variables in places where the loader needs their values, such as ports.
     pub needed: BTreeSet<String>,
+    pub env_files: EnvFiles,
+    /// All profiles of the file, if a version has stored them.
+    pub profiles: Option<Vec<String>>,
     pub problem: Option<Problem>,
+    /// True if the problem is a key or value that this release of Compose does not know.
+    pub is_unknown: bool,
 }
 
 fn words(line: &str) -> Vec<String> {
@@ -56,6 +63,16 @@ fn assignment(name: &str, value: &str) -> String {
     line + "\"\n"
 }
 
+/// Loads a project whose only service, `reader`, has this key.
+async fn read_service(loader: &Loader, key: &str, mut files: Files) -> Result<Output, Error> {
+    let file = format!("services: {{reader: {{image: reader, {key}}}}}");
+    files.push((MAIN_FILE.to_owned(), file.into_bytes()));
+    let args = words(&format!(
+        "--project-name reader --file {MAIN_FILE} config --format json"
+    ));
+    loader.run(files, &args).await
+}
+
 /// Turns the source's `.env` into variables; those that the source has already win.
 pub(crate) async fn read_dot_env(loader: &Loader, source: &mut Source) -> Result<Option<Problem>, Error> {
     let bytes = match source.files.remove(DOT_ENV).map(|file| file.content) {
@@ -63,32 +80,23 @@ pub(crate) async fn read_dot_env(loader: &Loader, source: &mut Source) -> Result
         Some(Content::Secret(bytes)) => bytes.reveal().clone(),
         _ => return Ok(None),
     };
-    let refused = |why: &dyn std::fmt::Display| {
-        let text = format!(
-            "The file .env is invalid at {}.",
-            why.to_string().trim_end_matches('.')
-        );
-        Some(Problem::error(None, text).of(Field::NamedFile(DOT_ENV.to_owned())))
-    };
-    let text = match text::decode(&bytes) {
-        Ok(text) => text.replace("\r\n", "\n"),
-        Err(problem) => return Ok(refused(&problem)),
-    };
-    let reader = "services: {reader: {image: reader, env_file: given.env}}";
-    let files = vec![
-        (MAIN_FILE.to_owned(), reader.into()),
-        ("given.env".to_owned(), text.into_bytes()),
-    ];
-    let output = loader
-        .run(
-            files,
-            &words(&format!(
-                "--project-name reader --file {MAIN_FILE} config --format json"
-            )),
-        )
-        .await?;
+    if let Err(mistake) = text::decode(&bytes) {
+        return Ok(Some(env_files::invalid(DOT_ENV, &mistake)));
+    }
+    let text = dotenv::decode(&bytes).replace("\r\n", "\n") + "\n";
+    let files = vec![("given.env".to_owned(), text.clone().into_bytes())];
+    let output = read_service(loader, "env_file: given.env", files).await?;
     let Some(printed) = output.printed else {
-        return Ok(refused(&loader_errors::message(&output.errors)));
+        return Ok(Some(match dotenv::parse(&text, Format::Compose) {
+            Err(mistake) => env_files::invalid(DOT_ENV, &mistake),
+            Ok(_) => {
+                let text = format!(
+                    "The file .env is invalid: {}.",
+                    loader_errors::message(&output.errors)
+                );
+                Problem::error(None, text).of(Field::NamedFile(DOT_ENV.to_owned()))
+            }
+        }));
     };
     let project = parse(&printed)?;
     let all = members(&project["services"]["reader"]["environment"]);
@@ -108,7 +116,7 @@ pub(crate) async fn read_dot_env(loader: &Loader, source: &mut Source) -> Result
             source.variables.insert((*name).clone(), value);
         }
     }
-    if source.variables.is_empty() {
+    if lift::own_variables(source).next().is_none() {
         // `env_file: .env` needs the file even then.
         source.files.insert(DOT_ENV.to_owned(), crate::File::new(""));
     }
@@ -159,35 +167,24 @@ pub(crate) fn obey_settings(source: &mut Source) -> Option<Problem> {
 
 /// The files that the loader gets.
 fn files(source: &Source) -> Files {
-    let plain = source
-        .files
-        .iter()
-        .filter_map(|(path, file)| match &file.content {
-            Content::Plain(bytes) => Some((
-                path.clone(),
-                text::decode(bytes).map_or_else(|_| bytes.clone(), String::into_bytes),
-            )),
-            _ => None,
-        });
-    let mut files: Files = plain.collect();
-    let lifted: Vec<String> = source
-        .files
-        .keys()
-        .map(|path| secrets::lifted_prefix(path))
-        .collect();
-    let (mut all, mut dot_env) = (String::new(), String::new());
-    for (name, value) in &source.variables {
-        let line = match value {
-            Value::Plain(text) => assignment(name, text),
-            _ => assignment(name, &secrets::token(name)),
-        };
-        if !lifted.iter().any(|prefix| name.starts_with(prefix)) {
-            dot_env += &line;
-        }
-        if name != "COMPOSE_PROFILES" {
-            all += &line;
+    let mut files = Files::new();
+    for (position, (path, file)) in source.files.iter().enumerate() {
+        if let Content::Plain(bytes) = &file.content {
+            let mut bytes = text::decode(bytes).map_or_else(|_| bytes.clone(), String::into_bytes);
+            env_files::mark(position, path, &mut bytes);
+            files.push((path.clone(), bytes));
         }
     }
+    let line = |(name, value): (&String, &Value)| match value {
+        Value::Plain(text) => assignment(name, text),
+        _ => assignment(name, &secrets::token(name)),
+    };
+    let dot_env: String = lift::own_variables(source).map(line).collect();
+    let all = source
+        .variables
+        .iter()
+        .filter(|(name, _)| *name != "COMPOSE_PROFILES");
+    let mut all: String = all.map(line).collect();
     all.extend(
         variables::stand_ins(source)
             .into_iter()
@@ -199,6 +196,36 @@ fn files(source: &Source) -> Files {
     files.push((VARIABLES_FILE.to_owned(), all.into_bytes()));
     files.push((MAIN_FILE.to_owned(), source.file.clone().into_bytes()));
     files
+}
+
+/// True if the loader can't tell two sources apart.
+pub(crate) fn is_same_input(one: &Source, other: &Source) -> bool {
+    one.file == other.file && one.profiles == other.profiles && files(one) == files(other)
+}
+
+/// Adds `create_host_path: true` where Compose 5 omits it. Compose 2 omits `false` instead, so a mount in the short form tells them apart.
+async fn complete_binds(loader: &Loader, project: &mut Json) -> Result<(), Error> {
+    const KEY: &str = "create_host_path";
+    let mut unclear: Vec<&mut Json> = Vec::new();
+    let services = project.get_mut("services").and_then(Json::as_object_mut);
+    for (_, service) in services.into_iter().flatten() {
+        let mounts = service.get_mut("volumes").and_then(Json::as_array_mut);
+        for mount in mounts.into_iter().flatten() {
+            let is_absolute = mount["source"].as_str().is_some_and(|path| path.starts_with('/'));
+            if is_absolute && mount["bind"].is_object() && mount["bind"][KEY].is_null() {
+                unclear.push(mount);
+            }
+        }
+    }
+    if unclear.is_empty() {
+        return Ok(());
+    }
+    let output = read_service(loader, "volumes: ['/data:/data']", Files::new()).await?;
+    let omits_true = output.printed.is_some_and(|printed| !printed.contains(KEY));
+    for mount in unclear {
+        mount["bind"][KEY] = omits_true.into();
+    }
+    Ok(())
 }
 
 fn arguments(app: &str, source: &Source, command: &str) -> Vec<String> {
@@ -229,12 +256,16 @@ pub(crate) async fn load(loader: &Loader, app: &str, source: &Source) -> Result<
             .map(str::to_owned)
             .collect();
         if let Some(printed) = output.printed {
-            loaded.project = Some(parse(&printed)?);
+            let mut project = parse(&printed)?;
+            loaded.env_files = env_files::take_markers(source, &mut project);
+            Box::pin(complete_binds(loader, &mut project)).await?;
+            loaded.project = Some(project);
             return Ok(loaded);
         }
         let Some(written) = loader_errors::missing_file(&output.errors) else {
             loaded.needed = secrets::tokens_in(&output.errors);
-            loaded.problem = Some(loader_errors::explain(&output.errors, &source.file));
+            loaded.problem = Some(loader_errors::explain(&output.errors, source));
+            loaded.is_unknown = loader_errors::is_unknown(&output.errors);
             return Ok(loaded);
         };
         let Some(path) = paths::relative(written).filter(|path| paths::is_of_file(path)) else {
@@ -271,16 +302,4 @@ pub(crate) async fn profiles(loader: &Loader, app: &str, source: &Source) -> Res
         .lines()
         .map(str::to_owned)
         .collect())
-}
-
-/// The environment files with `required: false`, which the loader skips without a word.
-pub(crate) fn optional_files(file: &str) -> Vec<String> {
-    let all: Vec<&str> = lines::numbered(file).map(|(_, line)| line).collect();
-    let optional = all.iter().enumerate().filter_map(|(at, line)| {
-        let written = line.split_once("path:")?.1.split([',', '}', '#']).next()?;
-        let mut neighbours = all.iter().skip(at.saturating_sub(1)).take(3);
-        let path = paths::relative(written.trim().trim_matches(['"', '\'']))?;
-        (neighbours.any(|line| line.contains("required: false")) && paths::is_of_file(&path)).then_some(path)
-    });
-    optional.collect()
 }

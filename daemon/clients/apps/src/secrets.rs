@@ -2,9 +2,7 @@
 //! placeholder for the runtime. Pure.
 
 use crate::api::{members, text};
-use crate::names;
 use crate::source::{Content, Source, Value};
-use model::Hidden;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 
@@ -121,53 +119,12 @@ pub(crate) fn without_tokens(text: &str) -> String {
     replace_tokens(text, &str::to_owned, &mut |variable| format!("${{{variable}}}"))
 }
 
-/// The beginning of the names of variables that were lifted from an environment file.
-pub(crate) fn lifted_prefix(path: &str) -> String {
-    format!(
-        "FILE_{}__",
-        names::slug(path).replace('-', "_").to_ascii_uppercase()
-    )
-}
-
 /// The variables of a loaded project's services whose values are secret, and were not given as secrets.
 pub(crate) fn exposed(project: &Json) -> BTreeSet<(&str, &str)> {
     let all = members(&project["services"]).flat_map(|(_, service)| members(&service["environment"]));
     let all = all.map(|(name, value)| (name.as_str(), text(value)));
     all.filter(|(name, value)| looks_secret(name, value) && tokens_in(value).is_empty())
         .collect()
-}
-
-/// Moves secret values out of environment files: `PASSWORD=abc` in `db.env` becomes `PASSWORD=${FILE_DB_ENV__PASSWORD}`, with a secret variable
-/// of that name. Files that containers read stay as they are.
-pub(crate) fn lift(source: &mut Source, project: &Json, mounted: &BTreeSet<String>) {
-    let exposed = exposed(project);
-    for (path, file) in source
-        .files
-        .iter_mut()
-        .filter(|(path, _)| !mounted.contains(*path))
-    {
-        let Some(old) = file.text() else { continue };
-        let mut new = String::new();
-        for line in old.split_inclusive('\n') {
-            let assigned = line.trim().trim_start_matches("export ").split_once('=');
-            let found = assigned.and_then(|(name, written)| {
-                let is_it =
-                    |(known, value): &&(&str, &str)| *known == name.trim_end() && written.contains(*value);
-                exposed.iter().filter(is_it).max_by_key(|(_, value)| value.len())
-            });
-            match found {
-                Some((name, value)) => {
-                    let variable = lifted_prefix(path) + &names::slug(name).replace('-', "_");
-                    new.push_str(&format!("{name}=${{{variable}}}\n"));
-                    source
-                        .variables
-                        .insert(variable, Value::Secret(Hidden::new((*value).to_owned())));
-                }
-                None => new.push_str(line),
-            }
-        }
-        file.content = Content::Plain(new.into_bytes());
-    }
 }
 
 /// Adds the secrets of the previous version that a source leaves out: a form can't show them, so it can't send them back.

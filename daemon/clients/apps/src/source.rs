@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The largest source, in bytes: in base 64, it must fit into a config.
 pub const MAX_SOURCE: usize = 640 << 10;
 const MAX_FILES: usize = 200;
-const MAX_VARIABLES: usize = 1000;
+pub(crate) const MAX_VARIABLES: usize = 1000;
 
 /// A compose file, and what Compose would find around it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,6 +3,7 @@
 use crate::api::{self, text};
 use crate::images::Pinned;
 use crate::source::{Source, Value};
+use crate::stored_project::StoredProject;
 use crate::{APP_LABEL, cluster, names};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use client::ApiClient;
@@ -117,7 +118,7 @@ fn replacing(all: &[Version], number: u32) -> impl DoubleEndedIterator<Item = &V
         .filter(move |version| version.number > number && !version.is_undone())
 }
 
-/// Facts of a deployment that its source does not tell, by the names of services. Versions of earlier releases have none.
+/// Facts of a deployment that its source does not tell. Maps go by the names of services. Versions of earlier releases have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct Record {
@@ -125,6 +126,8 @@ pub(crate) struct Record {
     pub replaced_images: BTreeMap<String, Pinned>,
     /// The places at which the version's services write.
     pub data: BTreeMap<String, DataPlaces>,
+    /// The source as Compose has loaded it.
+    pub project: Option<StoredProject>,
 }
 
 /// The data of a version's config. Earlier releases read it as a source.
@@ -179,7 +182,7 @@ pub(crate) fn among(configs: &[Json], status: Option<&AppStatus>) -> Vec<Version
     if let Some(status) = status {
         let board = status.app.board.as_deref().unwrap_or_default();
         for version in &mut versions {
-            follow_board(&mut version.source, board);
+            follow_board(version, board);
             version.outcome = Outcome::of(&status.app, version.number);
         }
     }
@@ -187,13 +190,18 @@ pub(crate) fn among(configs: &[Json], status: Option<&AppStatus>) -> Vec<Version
 }
 
 /// Gives a ready app the board that it is bound to now. The stored answer would undo a move, a recovery or a protection.
-fn follow_board(source: &mut Source, board: &str) {
+fn follow_board(version: &mut Version, board: &str) {
+    let source = &mut version.source;
     if let Some(Value::Plain(answer)) = source
         .variables
         .get_mut(BOARD)
         .filter(|_| source.origin.is_some())
         && !answer.is_empty()
+        && answer.as_str() != board
     {
+        if let Some(project) = &mut version.record.project {
+            project.follow_board(answer, board);
+        }
         board.clone_into(answer);
     }
 }
@@ -204,7 +212,12 @@ fn follow_board(source: &mut Source, board: &str) {
 /// The API's error.
 pub async fn versions(api: &ApiClient, name: &str) -> Result<Vec<Version>, Error> {
     let configs = api::labelled(api, "configs", APP_LABEL, name).await?;
-    Ok(among(&configs, crate::status(api, name).await?.as_ref()))
+    let mut all = among(&configs, crate::status(api, name).await?.as_ref());
+    // Only a check needs the projects, and the page keeps this list in memory.
+    for version in &mut all {
+        version.record.project = None;
+    }
+    Ok(all)
 }
 
 /// [`Version::current`] of an app.

@@ -196,3 +196,64 @@ async fn secrets_stay_as_long_as_data_may_need_them() {
         );
     }
 }
+
+/// The config of the version that deploying a source stores in an empty cluster.
+async fn version_of(loader: &Loader, source: Source) -> Value {
+    let sent = Arc::new(Mutex::new(Value::Null));
+    let kept = sent.clone();
+    let answer = async move |body: String| {
+        if let Ok(deployment) = serde_json::from_str::<Value>(&body)
+            && deployment["Version"].is_object()
+        {
+            *kept.lock().unwrap() = json!({ "Spec": deployment["Version"] });
+        }
+        "[]"
+    };
+    let api = ApiClient::in_process(
+        axum::Router::new().fallback(answer),
+        model::AccessRole::Admin,
+        "a test",
+    );
+    // The leader reviews the very deployment that it would get.
+    let check = apps::check(&api, loader, "a", source).await.unwrap();
+    assert!(check.is_ready(), "{:?}", check.problems);
+    sent.lock().unwrap().take()
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_version_of_a_newer_compose_is_deployed_with_an_older_one() {
+    let Some(newer) = lab::packages::current_compose().unwrap() else {
+        return;
+    };
+    let mut source = Source {
+        file: "services:\n  web:\n    image: nginx\n    pull_policy: daily\n    volumes: [./data:/data]\n"
+            .to_owned(),
+        ..Source::default()
+    };
+    let newer = Loader::unconfined().with_program(newer);
+    let cluster = Cluster::default().with("/configs", json!([version_of(&newer, source.clone()).await]));
+    let plan = apps::preview(&newer, "a", source.clone()).await.unwrap().plan;
+
+    let older = Loader::unconfined().with_program(lab::packages::compose().unwrap());
+    let choices = apps::Choices {
+        goes_back_to: Some(1),
+        ..apps::Choices::default()
+    };
+    let back = apps::check_with(&cluster.client(), &older, "a", source.clone(), choices)
+        .await
+        .unwrap();
+    assert_eq!(back.plan, plan, "{:?}", back.problems);
+
+    let again = cluster.check("a", source.clone()).await;
+    assert_eq!(again.plan, plan, "{:?}", again.problems);
+    has(&format!("{:?}", again.problems), "the plan is that of version 1");
+
+    source.file.push_str("    user: nobody\n");
+    let edited = cluster.check("a", source).await;
+    assert!(!edited.is_ready());
+    has(
+        &format!("{:?}", edited.problems),
+        "on a computer with the newer Compose",
+    );
+}

@@ -1,12 +1,24 @@
-//! Compose files, read by Debian's Docker Compose, and their plans for an empty cluster.
+//! Compose files, read by Debian's Docker Compose and by a current one, and their plans for an empty cluster.
 #![allow(clippy::unwrap_used)]
 
 use bramble_apps::{self as apps, Check, Field, File, Kind, Loader, Severity, Source, Value, ready};
+use std::path::{Path, PathBuf};
 
 const SHOP: &str = include_str!("shop.yaml");
 
 async fn preview(name: &str, source: Source) -> Check {
-    let loader = Loader::unconfined().with_program(lab::packages::compose().unwrap());
+    preview_by(&lab::packages::compose().unwrap(), name, source).await
+}
+
+/// Debian's Compose, and a current one where it can be had.
+fn programs() -> Vec<PathBuf> {
+    let mut all = vec![lab::packages::compose().unwrap()];
+    all.extend(lab::packages::current_compose().unwrap());
+    all
+}
+
+async fn preview_by(program: &Path, name: &str, source: Source) -> Check {
+    let loader = Loader::unconfined().with_program(program);
     let name = name.to_owned();
     // As in a request to the web page.
     tokio::spawn(async move { apps::preview(&loader, &name, source).await })
@@ -177,6 +189,20 @@ async fn mistakes_are_named_at_their_lines() {
     for (lines, expected) in [
         ("\tuser: a", "line 4: This line is indented with a tab"),
         ("   user: a", "line 4: The indentation"),
+        ("    image: b", "line 4: This is not valid YAML: mapping key"),
+        (
+            "    user: 'a\n    tty: true",
+            "line 4: This is not valid YAML: found unexpected end",
+        ),
+        ("    ports: 80", "line 4: services.web.ports must be a list."),
+        (
+            "    cgroup: x",
+            "line 4: services.web.cgroup must be one of host, private.",
+        ),
+        (
+            "    env_file: bad.env",
+            "The file bad.env is invalid at line 2: The value's closing quote",
+        ),
         (
             "    port: [80]",
             "line 4: Compose has no key port in services.web",
@@ -208,13 +234,12 @@ async fn mistakes_are_named_at_their_lines() {
             "line 7: z: port 80 is already in use by the service a_web",
         ),
     ] {
-        let check = preview(
-            "a",
-            source(&format!("services:\n  web:\n    image: nginx\n{lines}\n"), &[]),
-        )
-        .await;
-        if check.is_ready() || !errors(&check).iter().any(|error| error.contains(expected)) {
-            wrong.push((lines, check.problems));
+        let file = format!("services:\n  web:\n    image: nginx\n{lines}\n");
+        for program in programs() {
+            let check = preview_by(&program, "a", source(&file, &[("bad.env", "A=1\nB='x\nC=3\n")])).await;
+            if check.is_ready() || !errors(&check).iter().any(|error| error.contains(expected)) {
+                wrong.push((program, lines, check.problems));
+            }
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
@@ -350,4 +375,82 @@ async fn a_confined_loader_reads_no_file_of_the_machine() {
         check.problems
     );
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn releases_of_compose_give_the_same_plan() {
+    let mounts =
+        "- /data/a:/a\n      - {type: bind, source: /data/b, target: /b, bind: {create_host_path: false}}";
+    let mut plans = Vec::new();
+    for program in programs() {
+        let check = preview_by(&program, "", shop(&SHOP.replace("- /cache", mounts))).await;
+        assert!(check.is_ready(), "{:?}", check.problems);
+        plans.push(check.plan);
+    }
+    assert_eq!(plans.first(), plans.last());
+}
+
+/// The variables that Compose itself gives the service `web`.
+async fn variables_by(program: &Path, file: &str, text: &str) -> serde_json::Value {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("compose.yaml"), file).unwrap();
+    std::fs::write(folder.path().join("e"), text).unwrap();
+    let mut command = tokio::process::Command::new(program);
+    command
+        .args(["--project-name=a", "config", "--format=json"])
+        .current_dir(folder.path());
+    let printed = String::from_utf8(command.output().await.unwrap().stdout).unwrap();
+    let project: serde_json::Value = serde_json::from_str(&printed.replace("$$", "$")).unwrap();
+    project["services"]["web"]["environment"].clone()
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn passwords_of_an_env_file_become_secrets_with_the_values_of_compose() {
+    let common = r#"#OLD_PW=sesame
+A_PW=sesame-first
+A_PW=sesame$$x # sesame
+B_PW="sesame \"\n\$x \\ \0101 \q"
+C_PW='sesame $x \' \n'
+D_PW=${NOT_GIVEN:-sesame}
+E_PW= sesame$ #
+OVERRIDDEN_PW=sesame
+"#;
+    let usual = format!("{common}F_PW: sesame\r\nexport G_PW = \"sesame\nsesame\"");
+    let mut cases: Vec<_> = programs()
+        .into_iter()
+        .map(|program| (program, "e", usual.as_str()))
+        .collect();
+    cases.extend(
+        lab::packages::current_compose()
+            .unwrap()
+            .map(|program| (program, "{path: e, format: raw}", common)),
+    );
+    for (program, entry, text) in cases {
+        let file = format!(
+            "x-e: &files [{entry}]\nservices: {{web: {{image: nginx, env_file: *files, environment: [OVERRIDDEN_PW=no]}}}}"
+        );
+        let check = preview_by(&program, "a", source(&file, &[("e", text)])).await;
+        assert!(
+            check.is_ready() && check.problems.is_empty(),
+            "{:?}",
+            check.problems
+        );
+        let shown = format!("{:?} {:?}", check.plan, check.source.files["e"].text());
+        assert!(
+            !shown.contains("sesame") && !shown.contains("__bramble"),
+            "{shown}"
+        );
+        let mut expected = variables_by(&program, &file, text).await;
+        expected["OVERRIDDEN_PW"] = "sesame".into();
+        for (name, value) in expected.as_object().unwrap() {
+            let Value::Secret(secret) = &check.source.variables[&format!("FILE_E__{name}")] else {
+                panic!("{name} is plain")
+            };
+            assert_eq!(Some(secret.reveal().as_str()), value.as_str(), "{name}");
+        }
+        let again = preview_by(&program, "a", check.source.clone()).await;
+        assert_eq!((again.plan, again.source), (check.plan, check.source));
+    }
 }

@@ -11,7 +11,12 @@ use client::ApiClient;
 use model::errdefs::Error;
 
 impl Check {
-    pub(super) async fn make_plan(&mut self, api: &ApiClient, app: &str) -> Result<(), Error> {
+    pub(super) async fn make_plan(
+        &mut self,
+        api: &ApiClient,
+        app: &str,
+        project: serde_json::Value,
+    ) -> Result<(), Error> {
         self.cluster.add_external_configs(api, &self.wanted).await?;
         self.keep_settings();
         let conflicts = conflicts::conflicts(app, &self.source.file, &self.wanted, &self.cluster);
@@ -22,6 +27,7 @@ impl Check {
         let before = self.choose_volumes(registries, app).await?;
         self.kept = kept::keep(api, app, &self.source, &self.cluster).await?;
         self.problems.append(&mut self.kept.problems);
+        self.keep_project(project);
         for service in &mut self.wanted.services {
             plan::complete(&mut service.spec, &self.kept, &self.cluster);
         }

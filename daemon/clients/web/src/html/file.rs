@@ -117,6 +117,8 @@ fn variable(source: &Source, check: Option<&Check>, form: &Fields, name: &str) -
         _ if is_unset_secret => field.kind("password"),
         Some(Value::Plain(text)) if text.contains('\n') => field.kind("lines").value(text),
         Some(Value::Plain(text)) => field.value(text),
+        // A field for passwords would drop the line breaks.
+        Some(Value::Secret(text)) if text.reveal().contains('\n') => field.kind("lines").value(text.reveal()),
         Some(Value::Secret(text)) => field.kind("password").value(text.reveal()),
         Some(Value::Kept(_)) => field.kind("password").value(form.raw(&key)).hint(KEPT),
         None => field,
