@@ -223,6 +223,8 @@ pub struct AppStatus {
     pub entrances: Vec<crate::Entrance>,
     /// The volumes and folders that its programs can't do without.
     pub volumes: Vec<AppVolume>,
+    /// The volumes that other apps mount too, each with those apps.
+    pub shared_volumes: Vec<(String, Vec<String>)>,
     /// Its other anonymous volumes. A volume that only an image declares is known from its first backup on.
     pub anonymous_volumes: Vec<AppAnonymousVolume>,
     /// What it mounts, but a restore does not bring back, as phrases: `the folder /srv/photos`.
@@ -285,7 +287,7 @@ impl AppStatus {
         }))
     }
 
-    /// The data that its last backup lacks, as sentences.
+    /// The data that its last backup lacks, and the data of other apps that a restore replaces, as sentences.
     pub fn backup_gaps(&self, time: &dyn Fn(model::Timestamp) -> String) -> Vec<String> {
         let left_out = (!self.left_out.is_empty())
             .then(|| format!("A restore does not bring back {}.", self.left_out.join(", ")));
@@ -299,7 +301,13 @@ impl AppStatus {
                 backup.snapshot
             ))
         });
-        left_out.into_iter().chain(replaced).collect()
+        let shared = self.shared_volumes.iter().map(|(volume, others)| {
+            format!(
+                "A restore replaces the whole volume {volume}, also for {}. To restore one folder, use bramble files put-back.",
+                model::first_names(others)
+            )
+        });
+        left_out.into_iter().chain(replaced).chain(shared).collect()
     }
 
     /// True if its programs would continue with all their data after the loss of any one board.

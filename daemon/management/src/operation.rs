@@ -170,7 +170,7 @@ pub enum OperationSpec {
     ProtectApp(ProtectApp),
     /// Continues an app on another board, from its last backups.
     RecoverApp(RecoverApp),
-    /// Removes an app's services, containers, networks and mounted files. Its volumes stay.
+    /// Removes an app's services, containers, networks and mounted files, and the volumes that it names.
     RemoveApp(RemoveApp),
     /// Proves an app's last backup, by running a copy of the app on it.
     Rehearse(Rehearse),
@@ -196,6 +196,7 @@ impl OperationSpec {
             Self::Restore(spec) => std::slice::from_ref(&spec.volume),
             Self::RestoreLost(spec) => std::slice::from_ref(&spec.volume),
             Self::RestoreApp(spec) => &spec.volumes,
+            Self::RemoveApp(spec) => &spec.volumes,
             Self::Import(spec) => std::slice::from_ref(&spec.volume),
             Self::PutBack(spec) => std::slice::from_ref(&spec.volume),
             Self::Backup(_)
@@ -204,7 +205,6 @@ impl OperationSpec {
             | Self::MoveApp(_)
             | Self::ProtectApp(_)
             | Self::RecoverApp(_)
-            | Self::RemoveApp(_)
             | Self::Rehearse(_)
             | Self::RestoreCluster(_)
             | Self::UpdateSystem(_) => &[],

@@ -8,6 +8,10 @@ use std::collections::BTreeMap;
 /// With this label in a mount's options, the volume is given to the container's user for as long as it is empty.
 pub const USER_OWNED_LABEL: &str = "com.bramble.volume.user-owned";
 
+/// The label of a volume that stands in for a folder which apps share, with the folder's path in a compose file. For a mount with this
+/// label, the board creates the subpath, and the mount point in a surrounding volume.
+pub const FOLDER_LABEL: &str = "com.bramble.volume.folder";
+
 /// A label of a container: the paths, one on each line, of those of its configs that are copied into a writable volume instead of being
 /// mounted. A board of an earlier release mounts them.
 pub const COPIED_CONFIGS_LABEL: &str = "com.bramble.copied-configs";

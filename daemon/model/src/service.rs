@@ -352,7 +352,7 @@ pub struct ServiceStatus {
     pub running_tasks: u64,
     /// Tasks that should.
     pub desired_tasks: u64,
-    /// Runs of a job that are done.
+    /// Runs of a job that are done, or replicas that have [finished](crate::Task::has_finished).
     pub completed_tasks: u64,
 }
 

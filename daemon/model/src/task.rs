@@ -3,10 +3,11 @@
 use crate::errdefs::Reason;
 use crate::{
     BRIDGE, GenericResource, HostConfig, Labels, Meta, NetworkAttachment, NetworkAttachmentConfig, NodeId,
-    PortConfig, ServiceId, Standalone, TaskId, TaskSpec, Timestamp, Version,
+    PortConfig, RestartCondition, ServiceId, Standalone, TaskId, TaskSpec, Timestamp, Version,
 };
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
+use std::collections::BTreeMap;
 
 /// A task. It is made once, placed once and never moves; a replacement is a new task in the same slot.
 #[skip_serializing_none]
@@ -70,6 +71,34 @@ impl Task {
     pub fn is_wanted(&self) -> bool {
         self.desired_state <= TaskState::Running
             || (self.is_job() && self.desired_state == TaskState::Complete)
+    }
+
+    /// True of a service's task that is no job, and whose exit with 0 is final.
+    pub fn may_finish(&self) -> bool {
+        let condition = self
+            .spec
+            .restart_policy
+            .as_ref()
+            .and_then(|policy| policy.condition);
+        condition.unwrap_or_default() != RestartCondition::Any && !self.is_job() && !self.is_standalone()
+    }
+
+    /// True if such a task has done its work, as the setup service of a compose file does.
+    pub fn has_finished(&self) -> bool {
+        self.status.state == TaskState::Complete && self.may_finish()
+    }
+
+    /// The tasks of one service that have finished, and have no successor.
+    pub fn finished<'a>(tasks: impl Iterator<Item = &'a Self>) -> Vec<&'a Self> {
+        let mut newest = BTreeMap::new();
+        for task in tasks.filter(|task| task.desired_state != TaskState::Remove) {
+            let board = task.node_id.as_ref().filter(|_| task.slot.is_none());
+            let known: &mut &Self = newest.entry((task.slot, board)).or_insert(task);
+            if task.meta.created_at > known.meta.created_at {
+                *known = task;
+            }
+        }
+        newest.into_values().filter(|task| task.has_finished()).collect()
     }
 
     /// Its addresses in overlay networks, as long as they are its own: until nothing of it runs any more.

@@ -66,5 +66,12 @@ pub(crate) fn is_volume(cluster: &Cluster, app: &str, folder: &str) -> bool {
         .filter(|node| !node.description.witness)
         .peekable();
     let all_run_image = workers.peek().is_some() && workers.all(Node::runs_image);
-    all_run_image || cluster.volumes.contains(&volume(folder))
+    if all_run_image || cluster.volumes.contains(&volume(folder)) {
+        return true;
+    }
+    let was_bound = crate::data::places(app, cluster)
+        .values()
+        .any(|places| places.values().any(|source| source == folder));
+    let mut outer = Path::new(folder).ancestors().filter_map(Path::to_str);
+    !was_bound && outer.any(|outer| cluster.volumes.contains(&volume(outer)))
 }

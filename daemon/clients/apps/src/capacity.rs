@@ -59,6 +59,7 @@ fn first_misfit(services: &[WantedService], mut free: Vec<(&Node, i64)>) -> Opti
     let room = free
         .iter()
         .fold(0, |sum: i64, (_, free)| sum.saturating_add((*free).max(0)));
+    let at_first = free.clone();
     let mut tasks = Vec::new();
     for service in services.iter().filter(|service| !service.spec.is_job()) {
         let replicas = service.spec.replicas().unwrap_or(1).min(MAX_REPLICAS);
@@ -69,22 +70,31 @@ fn first_misfit(services: &[WantedService], mut free: Vec<(&Node, i64)>) -> Opti
     let total = tasks
         .iter()
         .fold(0, |sum: i64, (bytes, _)| sum.saturating_add(*bytes));
-    for (bytes, WantedService { spec, .. }) in tasks {
-        let mut allowed = free
-            .iter_mut()
-            .filter(|(node, _)| spec::fits(&spec.task_template, &spec.labels, node))
-            .peekable();
-        // Memory is not the reason why such a service waits.
-        if allowed.peek().is_none() {
+    for (bytes, WantedService { key, spec, .. }) in tasks {
+        let is_allowed = |node: &Node| spec::fits(&spec.task_template, &spec.labels, node);
+        let allowed = at_first.iter().filter(|(node, _)| is_allowed(node));
+        // Without an allowed board, memory is not the reason why the service waits.
+        let Some(most) = allowed.map(|(_, free)| (*free).max(0)).max() else {
             continue;
+        };
+        if most < bytes {
+            let text = format!(
+                "Not all services will start: {key} reserves {} MiB of memory, and no board that can run it has more than {} MiB free. \
+                 Lower its reservation, free memory on a board, or add a larger board.",
+                bytes >> 20,
+                most >> 20
+            );
+            return Some(Problem::new(Severity::Warning, None, text));
         }
-        let Some((_, free)) = allowed
+        let Some((_, free)) = free
+            .iter_mut()
+            .filter(|(node, _)| is_allowed(node))
             .filter(|(_, free)| *free >= bytes)
             .min_by_key(|(_, free)| *free)
         else {
             let text = format!(
-                "Not all services will start: the app reserves {} MiB of memory, and does not fit into the {} MiB that the boards have \
-                 free. Add a board, remove a service that you don't need, or lower a reservation.",
+                "Not all services will start: the app reserves {} MiB of memory, the boards have {} MiB free in all, and no board has \
+                 room left for {key}. Add a board, remove a service that you don't need, or lower a reservation.",
                 total >> 20,
                 room >> 20
             );
@@ -116,5 +126,12 @@ mod tests {
         };
         assert!(fits(&[3872]) && fits(&[2400, 1600]));
         assert!(!fits(&[3790]) && !fits(&[1500, 1500, 1500]));
+        let text = first_misfit(&services, vec![(&node, 1500 << 20); 9])
+            .unwrap()
+            .text;
+        assert!(
+            text.contains("reserves 1536 MiB") && text.contains("more than 1500 MiB"),
+            "{text}"
+        );
     }
 }

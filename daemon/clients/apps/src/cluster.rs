@@ -7,7 +7,7 @@ use crate::versions::{self, Version};
 use client::ApiClient;
 use management::AppStatus;
 use model::errdefs::Error;
-use model::{Node, PROJECT_LABEL, Service};
+use model::{Mount, Node, PROJECT_LABEL, Service, ServiceSpec};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,6 +28,8 @@ pub(crate) struct Cluster {
     pub nodes: Vec<Node>,
     /// Those that exist, or that a service will create.
     pub volumes: BTreeSet<String>,
+    /// The existing volumes, with their labels and boards.
+    pub listed_volumes: Vec<Json>,
     /// True if `docker compose` has containers by the app's name.
     pub is_project: bool,
 }
@@ -65,6 +67,30 @@ pub(crate) fn volume_name(volume: &Json) -> &str {
     name(volume).rsplit('/').next().unwrap_or_default()
 }
 
+pub(crate) fn mounts(spec: &ServiceSpec) -> impl Iterator<Item = &Mount> {
+    let container = spec.task_template.container_spec.iter();
+    container.flat_map(|container| container.mounts.iter().flatten())
+}
+
+/// The part of its volume that a mount has; empty for the whole volume.
+pub(crate) fn subpath(mount: &Mount) -> &str {
+    let options = mount.volume_options.as_ref();
+    options
+        .and_then(|options| options.subpath.as_deref())
+        .unwrap_or_default()
+}
+
+/// A label that a mount gives its volume.
+pub(crate) fn mount_label<'a>(mount: &'a Mount, key: &str) -> Option<&'a str> {
+    mount
+        .volume_options
+        .as_ref()?
+        .labels
+        .as_ref()?
+        .get(key)
+        .map(String::as_str)
+}
+
 /// The containers of `docker compose`, of one project or of all.
 pub(crate) async fn containers(api: &ApiClient, project: Option<&str>) -> Result<Vec<Json>, Error> {
     let label = project.map_or(PROJECT_LABEL.to_owned(), |name| format!("{PROJECT_LABEL}={name}"));
@@ -81,10 +107,11 @@ impl Cluster {
         let configs = api::labelled(api, "configs", APP_LABEL, app).await?;
         let services: Vec<Service> = api.get("/services").await?;
         let volumes: Json = api.get("/volumes").await?;
+        let listed_volumes = items(&volumes["Volumes"]).to_vec();
         let mounted = services
             .iter()
             .flat_map(|service| service.spec.task_template.volumes());
-        let volumes = items(&volumes["Volumes"]).iter().map(volume_name).chain(mounted);
+        let volumes = listed_volumes.iter().map(volume_name).chain(mounted);
         let volumes = volumes.map(str::to_owned).collect();
         let status = crate::status(api, app).await?;
         Ok(Self {
@@ -96,6 +123,7 @@ impl Cluster {
             networks: api.get("/networks").await?,
             nodes: api.get("/nodes").await?,
             volumes,
+            listed_volumes,
             is_project: !containers(api, Some(app)).await?.is_empty(),
         })
     }
@@ -110,6 +138,13 @@ impl Cluster {
                 .extend(found.into_iter().filter(|config| name(config) == external));
         }
         Ok(())
+    }
+
+    /// True if no board runs 04db3721 or an earlier release.
+    pub fn is_updated(&self) -> bool {
+        self.nodes
+            .iter()
+            .all(|node| node.protocol() >= model::Protocol::V4)
     }
 
     pub fn service(&self, name: &str) -> Option<&Service> {

@@ -62,11 +62,23 @@ fn changes<'a>(
 pub(crate) fn substitutes(before: &Places, wanted: &Wanted, cluster: &Cluster) -> Substitutes {
     let mounted = mounted(wanted);
     let pairs = changes(before, wanted).filter_map(|(_, change)| Some((change.after?, change.before)));
+    let pairs = pairs.chain(crate::image_volumes::of_renamed(before, wanted, cluster));
+    // A substitute is mounted whole.
+    let current = before.keys().filter_map(|name| cluster.service(name));
+    let parts: Vec<&String> = current
+        .flat_map(|service| crate::cluster::mounts(&service.spec))
+        .filter(|mount| {
+            !crate::cluster::subpath(mount).is_empty()
+                && crate::cluster::mount_label(mount, model::FOLDER_LABEL).is_some()
+        })
+        .filter_map(|mount| mount.source.as_ref())
+        .collect();
     let is_possible = |(new, old): &(String, String)| {
         is_plain_volume(new)
             && is_plain_volume(old)
             && !cluster.volumes.contains(new)
             && !mounted.contains(old)
+            && !parts.contains(&old)
     };
     pairs.filter(is_possible).collect()
 }

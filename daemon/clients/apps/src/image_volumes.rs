@@ -6,13 +6,14 @@ use crate::cluster::Cluster;
 use crate::data::{Places, Substitutes};
 use crate::problem::{Problem, Severity};
 use crate::source::Source;
-use crate::translate::WantedService;
+use crate::translate::{Wanted, WantedService};
 use crate::{lines, names, ready};
 use client::ApiClient;
 use futures::future::join_all;
 use model::errdefs::Error;
-use model::{Mount, STACK_LABEL, Service, VolumeOptions};
+use model::{Mount, STACK_LABEL, Service, ServiceSpec, VolumeOptions};
 use serde_json::Value as Json;
+use std::collections::BTreeMap;
 
 /// The number of concurrent lookups.
 const AT_ONCE: usize = 6;
@@ -123,6 +124,44 @@ impl ImageVolumes<'_> {
     }
 }
 
+/// The volumes of renamed services, each with the volume that the service had at the same path. Of several services that are gone, the
+/// image tells which was renamed.
+pub(crate) fn of_renamed(before: &Places, wanted: &Wanted, cluster: &Cluster) -> Vec<(String, String)> {
+    let specs = || wanted.services.iter().map(|service| &service.spec);
+    let is_new = |new: &&ServiceSpec| {
+        cluster.service(&new.name).is_none() && before.get(&new.name).is_none_or(|places| places.is_empty())
+    };
+    let repository = |spec: &ServiceSpec| {
+        let tagged = spec.image().split('@').next().unwrap_or_default();
+        tagged
+            .rsplit_once(':')
+            .filter(|(_, tag)| !tag.contains('/'))
+            .map_or(tagged, |(name, _)| name)
+            .to_owned()
+    };
+    let mut pairs: BTreeMap<(String, String), bool> = BTreeMap::new();
+    for (name, places) in before
+        .iter()
+        .filter(|(name, _)| specs().all(|new| new.name != **name))
+    {
+        let image = cluster.service(name).map(|old| repository(&old.spec));
+        for new in specs().filter(is_new) {
+            for (target, volume) in spec::data_places(new) {
+                if let Some(old) = places.get(&target) {
+                    *pairs.entry((volume, old.clone())).or_default() |= image == Some(repository(new));
+                }
+            }
+        }
+    }
+    let certain = pairs.iter().filter(|(pair, has_image)| {
+        let mut rivals = pairs
+            .iter()
+            .filter(|(other, _)| (other.0 == pair.0) != (other.1 == pair.1));
+        rivals.all(|(_, rival_has_image)| **has_image && !*rival_has_image)
+    });
+    certain.map(|(pair, _)| pair.clone()).collect()
+}
+
 /// The volumes that a service's running tasks have at a path.
 async fn anonymous_volumes(api: &ApiClient, service: &Service, target: &str) -> Result<Vec<String>, Error> {
     let tasks: Vec<Json> = api
@@ -143,4 +182,49 @@ async fn anonymous_volumes(api: &ApiClient, service: &Service, target: &str) -> 
         found.extend(mounts.map(|mount| crate::cluster::volume_name(mount).to_owned()));
     }
     Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data;
+    use crate::translate::translate;
+    use serde_json::json;
+
+    /// Services by their keys and images, each with a volume that is named after the service.
+    fn wanted(services: &[(&str, &str)]) -> Wanted {
+        let mut project = json!({});
+        for (key, image) in services {
+            project["services"][*key] =
+                json!({ "image": image, "volumes": [{ "type": "volume", "target": "/data" }] });
+        }
+        translate("a", &Source::default(), &project, &Cluster::default())
+    }
+
+    #[test]
+    fn a_renamed_service_can_keep_its_volume_unless_two_could_be_meant() {
+        let mut cluster = Cluster::default();
+        for WantedService { spec, .. } in wanted(&[("db", "mongo:7"), ("queue", "redis")]).services {
+            cluster.services.push(Service {
+                spec,
+                ..Service::default()
+            });
+        }
+        let kept = |services: &[(&str, &str)]| {
+            json!(data::substitutes(
+                &data::places("a", &cluster),
+                &wanted(services),
+                &cluster
+            ))
+        };
+        assert_eq!(
+            kept(&[("db", "mongo:7"), ("jobs", "valkey")]),
+            json!({ "a_jobs-data": "a_queue-data" })
+        );
+        assert_eq!(
+            kept(&[("store", "mongo:8"), ("jobs", "redis")]),
+            json!({ "a_jobs-data": "a_queue-data", "a_store-data": "a_db-data" })
+        );
+        assert_eq!(kept(&[("jobs", "valkey")]), json!({}));
+    }
 }

@@ -76,6 +76,20 @@ pub(crate) fn below<'a>(folder: &str, path: &'a str) -> Option<&'a str> {
     rest.filter(|rest| *rest != ".." && !rest.starts_with("../"))
 }
 
+/// True of a folder outside the project, which other apps can name too.
+pub(crate) fn is_shared(path: &str) -> bool {
+    matches!(path.split('/').next(), Some("" | ".." | "~"))
+}
+
+/// The absolute form of a path that begins with `..`, in a project at `place`.
+pub(crate) fn located(place: &str, path: &str) -> Option<String> {
+    let up = path.split('/').take_while(|part| *part == "..").count();
+    let mut parts: Vec<&str> = place.split('/').collect();
+    parts.truncate(parts.len().saturating_sub(up).max(1));
+    parts.extend(path.split('/').skip(up));
+    (up > 0).then(|| parts.join("/"))
+}
+
 /// True if a mount's source is probably a file. Compose would look at the disk.
 pub(crate) fn looks_like_file(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or(path);

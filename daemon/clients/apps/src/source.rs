@@ -28,6 +28,9 @@ pub struct Source {
     pub profiles: BTreeSet<String>,
     /// The ready app that this is.
     pub origin: Option<String>,
+    /// The project's folder on the computer of its first deployment, if known. It tells which other apps mean the same by `../media`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub place: Option<String>,
     /// Existing volumes that the app mounts in place of those that the file would create, by the names of the latter.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub volumes: BTreeMap<String, String>,

@@ -181,13 +181,15 @@ async fn secrets_stay_as_long_as_data_may_need_them() {
                 .with("/configs", json!([{ "ID": "version" }]))
         };
         let cluster = beside(Protocol::CURRENT);
-        apps::start_removal(&cluster.client(), "a", false).await.unwrap();
+        apps::start_removal(&cluster.client(), "a", false, &[])
+            .await
+            .unwrap();
         let asked = cluster.deleted.lock().unwrap().join(" ");
         assert!(asked.starts_with("/bramble/applications/a/remove?"), "{asked}");
         assert_eq!(asked.ends_with("forget=1"), is_forgotten, "{asked}");
 
         let cluster = beside(Protocol::V3);
-        apps::remove(&cluster.client(), "a").await.unwrap();
+        apps::remove(&cluster.client(), "a", &[]).await.unwrap();
         let deleted = cluster.deleted.lock().unwrap();
         assert_eq!(
             deleted.contains(&"/configs/version".to_owned()),

@@ -275,7 +275,11 @@ async fn a_secret_in_a_label_becomes_plain_with_a_warning() {
 #[tokio::test]
 #[ignore = "needs root"]
 async fn restart_conditions_of_compose_work_under_deploy() {
-    for (condition, wanted) in [("unless-stopped", None), ("always", None), ("'no'", Some("none"))] {
+    for (condition, wanted) in [
+        ("unless-stopped", Some("any")),
+        ("always", Some("any")),
+        ("'no'", Some("none")),
+    ] {
         let policy = format!("restart: on-failure, deploy: {{restart_policy: {{condition: {condition}}}}}");
         let file = format!("services: {{web: {{image: nginx, {policy}}}}}");
         let check = preview("a", source(&file, &[])).await;

@@ -217,6 +217,12 @@ const ROUTES: &[[&str; 4]] = &[
     ["view", "GET /view", "/view", ""],
     ["anybody", "GET /icons/{name}", "/icons/gitea", ""],
     ["deploy", "POST /act/{kind}", "/act/apps", "act=forget&name=a"],
+    [
+        "admin",
+        "POST /act/{kind}",
+        "/act/apps",
+        "act=remove-with-volumes&name=a",
+    ],
     ["admin", "POST /act/{kind}", "/act/boards", "act=join-key"],
     ["admin", "POST /act/{kind}", "/act/boards", "act=card&hostname=a"],
     ["admin", "POST /act/{kind}", "/act/boards", "act=take-over"],

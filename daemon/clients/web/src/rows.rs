@@ -299,12 +299,13 @@ fn runs_of(service: &Service, status: ServiceStatus, tasks: &[&Task]) -> (Level,
             _ => (Level::Well, "running".to_owned()),
         };
     }
-    match (running, desired) {
+    match (running, desired.saturating_sub(completed)) {
+        (0, 0) if completed > 0 => (Level::Quiet, "completed".to_owned()),
         (0, 0) => (Level::Quiet, "stopped".to_owned()),
         (_, 0) => (Level::Quiet, "stopping".to_owned()),
         (1, 1) => (Level::Well, "running".to_owned()),
         (0, 1) => (Level::Warm, "not running".to_owned()),
-        _ => {
+        (_, desired) => {
             let level = if running < desired {
                 Level::Warm
             } else {

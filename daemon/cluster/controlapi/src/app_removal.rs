@@ -1,4 +1,4 @@
-//! The objects that go with an app. Its volumes always stay, and so do networks and files that another app uses.
+//! The objects that go with an app. Networks and files that another app uses stay. Volumes have steps of their own.
 
 use crate::secrets_configs::{Edit, SecretOrConfig};
 use crate::{ClusterView, Request};
@@ -162,6 +162,7 @@ mod tests {
         let spec = RemoveApp {
             app: "shop".to_owned(),
             forget,
+            volumes: Vec::new(),
         };
         for _ in 0..requests(&view, &spec).len() {
             let request = requests(&view, &spec).remove(0);

@@ -233,6 +233,7 @@ mod tests {
         let spec = management::OperationSpec::RemoveApp(management::RemoveApp {
             app: "shop".to_owned(),
             forget: false,
+            volumes: Vec::new(),
         });
         let removal = management::Operation::new("o1".into(), spec, String::new(), Timestamp::UNIX_EPOCH);
         let view = View::default()

@@ -1,10 +1,10 @@
-//! Service dependencies (`bramble.depends_on`): a service's tasks are not placed until each dependency is running or, for a job,
+//! Service dependencies (`bramble.depends_on`): a service's tasks are not placed until each dependency is running or has
 //! completed. Running tasks are never stopped: they must tolerate a dependency's outage.
 
 use crate::draft::{Draft, Subject};
 use crate::new_task::iteration;
 use crate::operations::stops;
-use crate::slots::Slot;
+use crate::slots::{Slot, finished_at};
 use model::errdefs::Reason;
 use model::{Service, ServiceSpec, TaskState, Timestamp};
 use spec::LabelOptions;
@@ -74,7 +74,7 @@ pub(crate) fn met_since(
                 format!("waits for job {name}, which has not completed"),
             ),
             false => (
-                runs_since(draft, service),
+                runs_since(draft, service).or_else(|| finished_at(draft, service)),
                 format!("waits for service {name}, of which no task runs"),
             ),
         };

@@ -3,7 +3,7 @@
 use crate::draft::Draft;
 pub(crate) use crate::draft::SlotKey;
 use crate::orchestrator::restart::policy;
-use model::{Task, TaskState, Timestamp};
+use model::{Service, Task, TaskState, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -11,6 +11,34 @@ use std::sync::Arc;
 pub(crate) fn name(draft: &Draft<'_>, task: &Task) -> String {
     let slot_key = SlotKey::of(task).map_or_else(|| "?".to_owned(), |slot_key| slot_key.name(draft));
     format!("{}.{slot_key}", task.origin.service_name)
+}
+
+/// The time at which the last task of a service has [finished](Task::has_finished); none while the service wants a task.
+pub(crate) fn finished_at(draft: &Draft<'_>, service: &Service) -> Option<Timestamp> {
+    let tasks = || draft.tasks_of(&service.id).map(|task| &**task);
+    if tasks().any(|task| task.is_wanted() && !task.has_finished()) {
+        return None;
+    }
+    Task::finished(tasks())
+        .iter()
+        .map(|task| task.status.timestamp)
+        .max()
+}
+
+/// True if a task's end counts against its update. An exit with 0 does if the service's earlier tasks ran until they were stopped.
+pub(crate) fn fails_update(draft: &Draft<'_>, task: &Task) -> bool {
+    if !task.has_finished() {
+        return policy::is_failure(task) || task.status.state == TaskState::Complete;
+    }
+    let earlier = || {
+        draft
+            .tasks_of(&task.service_id)
+            .filter(|old| old.origin.spec_version != task.origin.spec_version)
+    };
+    let has_served = |old: &Arc<Task>| {
+        matches!(old.status.state, TaskState::Running | TaskState::Shutdown) && old.origin.failures == 0
+    };
+    earlier().any(has_served) && earlier().all(|old| old.status.state != TaskState::Complete)
 }
 
 /// All tasks that are or were in one place, oldest first.

@@ -48,3 +48,53 @@ fn an_update_waits_for_as_long_as_the_task_before_may_take_to_stop() {
     let status = simulated.service("db").unwrap().update_status.unwrap();
     assert_eq!(status.state, UpdateState::Completed, "{}", status.message);
 }
+
+#[test]
+fn a_setup_service_runs_once_for_each_spec_and_holds_up_no_dependant() {
+    let mut simulated = SimulatedCluster::new(1, 1);
+    spec::create(
+        &mut simulated,
+        "setup",
+        &["replicas=1", "image=done:1", "restart=on-failure"],
+    );
+    simulated.pass(MINUTE);
+    spec::create(
+        &mut simulated,
+        "web",
+        &["replicas=1", "image=ok", "label:bramble.depends_on=setup"],
+    );
+    simulated.pass(MINUTE);
+    assert_eq!(wanted(&simulated, "web").status.state, TaskState::Running);
+    spec::change(&mut simulated, "setup", &["image=done:2"]);
+    simulated.pass(MINUTE);
+    let setup = simulated.service("setup").unwrap();
+    let tasks = simulated.tasks(&setup.id);
+    assert_eq!((tasks.len(), Task::finished(tasks.iter()).len()), (2, 1));
+    assert_eq!(setup.update_status.unwrap().state, UpdateState::Completed);
+}
+
+#[test]
+fn a_server_that_may_finish_survives_its_boards_and_its_early_exit_fails_an_update() {
+    let mut simulated = SimulatedCluster::new(1, 1);
+    spec::create(
+        &mut simulated,
+        "web",
+        &["replicas=1", "image=ok", "restart=on-failure"],
+    );
+    simulated.pass(MINUTE);
+    simulated.join(2);
+    simulated.edit_node(1, |node| node.spec.availability = model::Availability::Drain);
+    simulated.pass(MINUTE);
+    simulated.join(3);
+    simulated.board_is(2, NodeState::Down);
+    simulated.pass(5 * MINUTE);
+    let task = wanted(&simulated, "web");
+    assert_eq!(
+        (task.status.state, task.node_id),
+        (TaskState::Running, Some(crate::simulated::node_id(3)))
+    );
+    spec::change(&mut simulated, "web", &["image=done:1"]);
+    simulated.pass(MINUTE);
+    let status = simulated.service("web").unwrap().update_status.unwrap();
+    assert_eq!(status.state, UpdateState::Paused);
+}

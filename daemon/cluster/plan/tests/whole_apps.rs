@@ -376,3 +376,48 @@ fn a_service_on_port_80_is_told_of_the_routes_that_it_takes() {
     );
     assert!(home.is_told("takes-routes: it publishes port 80, and so gets the requests for shop.local"));
 }
+
+#[test]
+fn a_server_whose_exit_is_final_starts_again_with_its_app() {
+    let home = &mut Home::new(1, None);
+    spec::create(
+        &mut home.simulated,
+        "shop_api",
+        &["stack=shop", "replicas=1", "image=ok", "restart=on-failure"],
+    );
+    home.pass(15);
+    for (wish, tasks) in [(AppWish::Stop, 0), (AppWish::Start, 1)] {
+        home.wish(wish).unwrap();
+        home.pass(30);
+        assert_eq!(home.running("shop_api").len(), tasks);
+    }
+}
+
+#[test]
+fn a_removal_deletes_the_named_volumes_unless_another_app_uses_them() {
+    let home = &mut Home::new(1, None);
+    for (name, stack, mount) in [
+        ("a_db", "stack=a", "mount=own"),
+        ("a_get", "stack=a", "mount=films"),
+        ("b_play", "stack=b", "mount=films"),
+    ] {
+        spec::create(
+            &mut home.simulated,
+            name,
+            &["replicas=1", "image=ok", stack, mount],
+        );
+    }
+    home.pass(15);
+    let removal = |volume: &str| {
+        OperationSpec::RemoveApp(RemoveApp {
+            app: "a".to_owned(),
+            forget: false,
+            volumes: vec![volume.to_owned()],
+        })
+    };
+    let exists = |home: &Home, volume: &str| home.simulated.disks.rows.keys().any(|(_, name)| name == volume);
+    assert!(home.start(&removal("films")).unwrap_err().contains("b uses"));
+    assert!(exists(home, "own"));
+    home.carry_out(&removal("own")).unwrap();
+    assert!(!exists(home, "own") && exists(home, "films"));
+}

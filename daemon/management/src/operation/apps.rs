@@ -58,6 +58,9 @@ pub struct RemoveApp {
     pub app: String,
     /// True if its versions and secrets are removed too.
     pub forget: bool,
+    /// The volumes that are deleted afterwards, with their files. No other app may use them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<String>,
 }
 
 /// The parts of an operation that have not ended.

@@ -4,6 +4,7 @@ use super::metadata;
 use super::uses::{USES, Use, known_uses, uses};
 use super::{VolumeError, Volumes, device, fill, is_empty};
 use exec::Error;
+use fsutil::root::Root;
 use fsutil::rootfs::RootFs;
 use fsutil::subpath::{self, Mounted, Subpath};
 use fsutil::threads::run_blocking;
@@ -78,10 +79,10 @@ impl Volumes {
                 None => None,
             });
         }
-        for (used, device) in wanted.into_iter().zip(devices) {
+        for (used, device) in wanted.iter().zip(devices) {
             if !later.contains(&used.name) {
-                self.wait_for_replicated(&used).await?;
-                self.mount(used, device, image.clone()).await?;
+                self.wait_for_replicated(used).await?;
+                self.mount(used.clone(), &wanted, device, image.clone()).await?;
             }
         }
         Ok(())
@@ -94,10 +95,11 @@ impl Volumes {
     pub async fn acquire_replicated(&self, container: &str, image: RootFs) -> Result<(), Error> {
         let folder = self.shared.containers.join(container);
         let all = run_blocking(move || uses(&folder)).await?;
-        for used in all.map_err(unknown_uses)? {
+        let all = all.map_err(unknown_uses)?;
+        for used in &all {
             if used.is_replicated || self.is_replicated(&used.name) {
-                self.wait_for_replicated(&used).await?;
-                self.mount(used, None, image.clone()).await?;
+                self.wait_for_replicated(used).await?;
+                self.mount(used.clone(), &all, None, image.clone()).await?;
             }
         }
         Ok(())
@@ -135,7 +137,7 @@ impl Volumes {
                 no_copy: true,
                 ..used
             };
-            self.mount(used, Some(device), RootFs::default()).await?;
+            self.mount(used, &[], Some(device), RootFs::default()).await?;
         }
         Ok(any)
     }
@@ -160,9 +162,16 @@ impl Volumes {
         tokio::time::timeout(SERVER_TIMEOUT, done).await.map_err(silent)?
     }
 
-    /// Mounts a volume if it is on a server, and fills it if it is new.
-    async fn mount(&self, used: Use, device: Option<device::Device>, image: RootFs) -> Result<(), Error> {
+    /// Mounts a volume if it is on a server, and fills it if it is new. `all`: the container's volumes.
+    async fn mount(
+        &self,
+        used: Use,
+        all: &[Use],
+        device: Option<device::Device>,
+        image: RootFs,
+    ) -> Result<(), Error> {
         let (this, name) = (self.clone(), used.name.clone());
+        let mount_points = mount_points(&used, all);
         let (threads, patience) = match device {
             Some(_) => (&self.shared.remote_threads, SERVER_TIMEOUT),
             None => (&self.shared.local_threads, CARD_TIMEOUT),
@@ -176,7 +185,9 @@ impl Volumes {
                 }
                 let failed =
                     |error: std::io::Error| Error::Temporary(format!("populating a volume: {error}"));
-                this.fill(&used, &image).map_err(failed)
+                this.fill(&used, &image).map_err(failed)?;
+                let create = |path: &PathBuf| Root::at(&this.data(&used.name))?.make_folders(path);
+                mount_points.iter().try_for_each(create).map_err(failed)
             };
             threads.acquire(patience).await?.run(work).await?
         };
@@ -223,8 +234,12 @@ impl Volumes {
 
     fn fill(&self, used: &Use, image: &RootFs) -> std::io::Result<()> {
         let (mut metadata, data) = (self.known_metadata(&used.name), self.data(&used.name));
-        if let Some(path) = used.subpath.as_ref().filter(|_| !used.no_copy) {
-            return fill_subpath(data, path, &used.target, image);
+        if let Some(path) = used
+            .subpath
+            .as_ref()
+            .filter(|_| !used.no_copy || is_shared_folder(used))
+        {
+            return fill_subpath(data, path, used, image);
         }
         let give_to_owner = || {
             let owner = used.owner;
@@ -289,8 +304,28 @@ fn unknown_uses(error: std::io::Error) -> Error {
     Error::Temporary(format!("reading a container's volume list: {error}"))
 }
 
+fn is_shared_folder(used: &Use) -> bool {
+    used.labels
+        .as_ref()
+        .is_some_and(|labels| labels.contains_key(model::FOLDER_LABEL))
+}
+
+/// The paths in a volume at which shared folders are mounted. The OCI runtime can't create them in a read-only mount.
+fn mount_points(outer: &Use, all: &[Use]) -> Vec<PathBuf> {
+    let top = Path::new(outer.subpath.as_deref().unwrap_or_default());
+    let inner = all
+        .iter()
+        .filter(|other| other.target != outer.target && (is_shared_folder(other) || is_shared_folder(outer)));
+    inner
+        .filter_map(|other| Some(top.join(Path::new(&other.target).strip_prefix(&outer.target).ok()?)))
+        .collect()
+}
+
 /// Fills an empty folder of a volume. The container's start reports a folder that is missing, or outside the volume.
-fn fill_subpath(data: PathBuf, path: &str, target: &str, image: &RootFs) -> std::io::Result<()> {
+fn fill_subpath(data: PathBuf, path: &str, used: &Use, image: &RootFs) -> std::io::Result<()> {
+    if is_shared_folder(used) {
+        Root::at(&data)?.make_folders(Path::new(path))?;
+    }
     let subpath = Subpath {
         data,
         path: path.to_owned(),
@@ -304,6 +339,11 @@ fn fill_subpath(data: PathBuf, path: &str, target: &str, image: &RootFs) -> std:
     if !folder.is_dir() || !is_empty(&folder) {
         return Ok(());
     }
-    fill::copy(&image.open()?, target, &folder)?;
+    if !used.no_copy {
+        fill::copy(&image.open()?, &used.target, &folder)?;
+    }
+    if let Some((user, group)) = used.owner {
+        std::os::unix::fs::chown(&folder, Some(user), Some(group))?;
+    }
     Ok(nix::unistd::syncfs(std::fs::File::open(&folder)?)?)
 }

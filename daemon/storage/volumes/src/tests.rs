@@ -323,3 +323,23 @@ fn an_images_files_never_come_to_lie_outside_the_volume() {
     let copied = fill::copy(&Root::at(&at("image")).unwrap(), "/srv", &at("volume"));
     assert!(!at("boards/file").exists(), "{copied:?}");
 }
+
+#[tokio::test]
+async fn only_a_shared_folder_gets_its_subpath_and_its_mount_point() {
+    for (label, is_created) in [(model::FOLDER_LABEL, true), ("other", false)] {
+        let dir = tempfile::tempdir().unwrap();
+        let volumes = Volumes::open(dir.path(), Default::default());
+        let [mut outer, mut inner] = ["media", "kids"].map(|name| Use {
+            labels: Some([(label.to_owned(), String::new())].into()),
+            ..used(name, false)
+        });
+        (outer.subpath, inner.target) = (Some("video/films".to_owned()), "/data/kids".to_owned());
+        volumes
+            .acquire("c1", vec![outer, inner], RootFs::default())
+            .await
+            .unwrap();
+        for path in ["video", "video/films/kids"] {
+            assert_eq!(volumes.data("media").join(path).is_dir(), is_created);
+        }
+    }
+}

@@ -19,6 +19,16 @@ impl Check {
     ) -> Result<(), Error> {
         self.cluster.add_external_configs(api, &self.wanted).await?;
         self.keep_settings();
+        // A copy of the project in another folder must find the same data.
+        if let Some(newest) = self.cluster.versions.first() {
+            self.source.place.clone_from(&newest.source.place);
+        }
+        self.problems.extend(crate::shared_folders::share(
+            app,
+            &self.source,
+            &mut self.wanted,
+            &self.cluster,
+        ));
         let conflicts = conflicts::conflicts(app, &self.source.file, &self.wanted, &self.cluster);
         self.problems.extend(conflicts);
         let empty = empty_cluster();
@@ -29,8 +39,14 @@ impl Check {
         self.problems.append(&mut self.kept.problems);
         self.keep_project(project);
         for service in &mut self.wanted.services {
+            crate::shared_folders::drop_repetitions(&mut service.spec);
             plan::complete(&mut service.spec, &self.kept, &self.cluster);
         }
+        self.problems.extend(crate::restarts::complete(
+            &mut self.wanted,
+            &self.source.file,
+            &self.cluster,
+        ));
         self.plan = plan::plan(app, &self.wanted, &self.kept, &self.cluster);
         for (path, volume) in &self.wanted.folders {
             self.folders.push(Folder {

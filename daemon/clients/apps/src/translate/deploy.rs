@@ -4,6 +4,8 @@ use super::keys::{number, put};
 use super::{Draft, Translator};
 use crate::api::{items, members, text};
 use crate::problem::Severity;
+use crate::ready;
+use model::RestartCondition;
 use serde_json::{Value as Json, json};
 
 const COMPLETED: &str = "service_completed_successfully";
@@ -60,8 +62,19 @@ impl Translator<'_> {
             // A failed job would keep the services that wait for it from ever starting.
             _ if is_job => "on-failure",
             "no" | "false" => "none",
-            // Compose would not start it again, not even after a power cut.
-            "" | "always" | "unless-stopped" | "any" => return,
+            "" | "always" | "unless-stopped" | "any" => {
+                // With a delay or attempts, the file is written for Swarm, where every exit leads to a restart.
+                let is_plain = name.is_empty() && draft.spec["TaskTemplate"]["RestartPolicy"].is_null();
+                let condition = match is_plain {
+                    // Some of the catalog's servers exit with 0 to be restarted.
+                    true if self.is_of_catalog(&draft.key) => return,
+                    // Compose would not start it again, not even after a power cut.
+                    true => RestartCondition::OnFailure,
+                    false => RestartCondition::Any,
+                };
+                self.wanted.restarts.insert(draft.key.clone(), condition);
+                return;
+            }
             other => {
                 let text = format!(
                     "{other} is none of the restart conditions no, always, on-failure and unless-stopped."
@@ -79,6 +92,11 @@ impl Translator<'_> {
             "TaskTemplate.RestartPolicy.MaxAttempts",
             attempts.parse::<u64>().ok().into(),
         );
+    }
+
+    fn is_of_catalog(&self, key: &str) -> bool {
+        let entry = self.source.origin.as_deref().and_then(ready::find);
+        entry.is_some_and(|entry| entry.file().contains(&format!("\n  {key}:")))
     }
 
     /// A task counts as running once it is healthy, so one label serves all three conditions.

@@ -49,6 +49,8 @@ pub(crate) struct Wanted {
     pub secret_variables: BTreeSet<String>,
     /// Secret variables in places that can't be kept secret.
     pub needed: BTreeSet<String>,
+    /// The restart conditions that [`crate::restarts`] has yet to set, by the services' keys.
+    pub restarts: BTreeMap<String, model::RestartCondition>,
     pub problems: Vec<Problem>,
 }
 

@@ -5,7 +5,7 @@ use super::{Draft, Translator};
 use crate::api::{items, members, text};
 use crate::load::DOT_ENV;
 use crate::problem::Severity;
-use crate::{board_paths, names, paths};
+use crate::{board_paths, names, paths, shared_folders};
 use serde_json::{Value as Json, json};
 
 /// The beginning of paths that guides leave to their readers.
@@ -271,27 +271,12 @@ impl Translator<'_> {
                 at,
                 &format!("the files given for {shown} are copied into its volume, and again when you change them. Secret files are read-only."),
             );
-        } else if path.starts_with('/') {
-            let volume = board_paths::volume(path);
-            let text = format!(
-                "boards can't keep files at {path}, so the volume {volume} takes its place, in every app that names this path."
-            );
-            let is_empty = !self.is_written(path) && !self.cluster.volumes.contains(&volume);
-            self.report(
-                if is_empty {
-                    Severity::Warning
-                } else {
-                    Severity::Note
-                },
-                draft,
-                at,
-                &text,
-            );
-        } else if self
-            .wanted
-            .folders
-            .get(path)
-            .is_some_and(|volume| !volume.is_empty())
+        } else if !paths::is_shared(path)
+            && self
+                .wanted
+                .folders
+                .get(path)
+                .is_some_and(|volume| !volume.is_empty())
             && !self.is_written(path)
         {
             let text = format!(
@@ -312,8 +297,9 @@ impl Translator<'_> {
             .folders
             .keys()
             .any(|folder| paths::below(path, folder).is_some());
-        // Nothing can be mounted inside an empty read-only volume.
-        if !self.is_written(path) && (has_files || has_folders) {
+        // Only a shared folder gets mount points in an empty read-only volume.
+        let can_nest = paths::is_shared(path) && shared_folders::can_nest(self.app, self.cluster);
+        if !self.is_written(path) && (has_files || has_folders && !can_nest) {
             self.wanted.folders.insert(path.to_owned(), String::new());
             return;
         }

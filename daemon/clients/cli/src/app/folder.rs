@@ -245,6 +245,10 @@ impl Project {
         let mut source = Source {
             file,
             origin: previous.origin.clone(),
+            place: folder
+                .canonicalize()
+                .ok()
+                .and_then(|path| path.to_str().map(str::to_owned)),
             profiles: self.profiles.iter().cloned().collect(),
             ..Source::default()
         };
@@ -320,7 +324,7 @@ impl Project {
 
 /// Names the folders whose files stay on this computer, unless an earlier deployment has.
 fn warn_of_data(check: &Check, folder: &Path, previous: &Source) {
-    for apps::Folder { path, volume, .. } in check.folders.iter().filter(|_| previous.file.is_empty()) {
+    for apps::Folder { path, .. } in check.folders.iter().filter(|_| previous.file.is_empty()) {
         let has_files = place(folder, path)
             .read_dir()
             .is_ok_and(|mut entries| entries.next().is_some());
@@ -332,7 +336,7 @@ fn warn_of_data(check: &Check, folder: &Path, previous: &Source) {
                 .any(|file| Path::new(file).starts_with(path))
         {
             eprintln!(
-                "warning: the files in {path} are not copied, as they are not just a few texts. The volume {volume} takes the folder's place."
+                "warning: the files in {path} are not copied, as they are not just a few texts. A volume takes the folder's place."
             );
         }
     }

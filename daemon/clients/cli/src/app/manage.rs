@@ -52,7 +52,7 @@ pub enum Command {
         #[command(flatten)]
         how: How,
     },
-    /// Remove an app. Its volumes stay, and with them its versions and secrets.
+    /// Remove an app. By default its volumes, versions and secrets stay.
     #[command(visible_alias = "remove", after_help = EXAMPLES)]
     Rm {
         /// The app.
@@ -60,6 +60,9 @@ pub enum Command {
         /// Also remove its versions and secrets, which its data may need.
         #[arg(long)]
         forget: bool,
+        /// Also delete its volumes and their files, unless another app uses them.
+        #[arg(long)]
+        volumes: bool,
         /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,
@@ -104,7 +107,12 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
             let source = numbered(all, &app, number)?.source;
             Box::pin(deploy::run(api, &app, (source, Author::Version(number)), &how)).await?;
         }
-        Command::Rm { app, forget, yes } => Box::pin(remove(api, &app, forget, yes)).await?,
+        Command::Rm {
+            app,
+            forget,
+            volumes,
+            yes,
+        } => Box::pin(remove(api, &app, forget, volumes, yes)).await?,
         Command::Catalog { words } => match ready::find(&words.join(" ")) {
             Some(app) => report::print(report::ready(&app)),
             None => report::print(report::catalog(&ready::search(&words.join(" ")))),
@@ -162,16 +170,35 @@ async fn show(api: &ApiClient, name: &str, number: Option<u32>, only_file: bool)
     Ok(())
 }
 
-async fn remove(api: &ApiClient, name: &str, forget: bool, is_confirmed: bool) -> anyhow::Result<()> {
+async fn remove(
+    api: &ApiClient,
+    name: &str,
+    forget: bool,
+    deletes_volumes: bool,
+    is_confirmed: bool,
+) -> anyhow::Result<()> {
+    let mut deleted = Vec::new();
+    if deletes_volumes {
+        let volumes = Box::pin(apps::volumes_of(api, name)).await?;
+        report::print(volumes.consequences());
+        deleted = volumes.own;
+    }
     if !is_confirmed {
         let also = if forget {
             ", with its versions and secrets"
         } else {
             ""
         };
-        confirm(&format!("Stop and remove {name}{also}? Its volumes stay."))?;
+        confirm(&match deleted.is_empty() {
+            true => format!("Stop and remove {name}{also}? Its volumes stay."),
+            false => format!(
+                "Stop and remove {name}{also}, and delete {}?",
+                model::first_names(&deleted)
+            ),
+        })?;
     }
-    let apps::Removal { operation, volumes } = Box::pin(apps::start_removal(api, name, forget)).await?;
+    let apps::Removal { operation, volumes } =
+        Box::pin(apps::start_removal(api, name, forget, &deleted)).await?;
     if let Some(id) = &operation {
         follow_to_success(api, id).await?;
     }
@@ -183,7 +210,7 @@ async fn remove(api: &ApiClient, name: &str, forget: bool, is_confirmed: bool) -
         );
     }
     if !apps::versions(api, name).await?.is_empty() {
-        println!("Its versions and secrets stay too. To delete them: bramble app rm --forget {name}");
+        println!("Its versions and secrets stay. To delete them: bramble app rm --forget {name}");
     }
     Ok(())
 }

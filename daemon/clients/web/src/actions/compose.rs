@@ -132,7 +132,7 @@ pub(super) async fn remove(context: &Context, form: &Fields) -> Result<Reply, Re
     let (api, name) = (context.engine.clone(), form.required("name")?);
     match form.act() {
         "remove" => {
-            let message = match &apps::remove(&api, name).await?[..] {
+            let message = match &apps::remove(&api, name, &[]).await?[..] {
                 [] => format!("{name} is removed."),
                 volumes => format!(
                     "{name} is removed. Its volumes stay in Storage: {}.",
@@ -140,6 +140,19 @@ pub(super) async fn remove(context: &Context, form: &Fields) -> Result<Reply, Re
                 ),
             };
             Ok(Reply::Go(message, link(&["apps"])))
+        }
+        "list-volumes" | "remove-with-volumes" => {
+            context.require(AccessRole::Admin)?;
+            let volumes = Box::pin(apps::volumes_of(&api, name)).await?;
+            // Only volumes that the user has seen are deleted.
+            if form.act() == "list-volumes" || form.text("volumes") != volumes.own.join(" ") {
+                return Ok(Reply::Shown(html::removal::question(name, &volumes)));
+            }
+            Box::pin(apps::remove(&api, name, &volumes.own)).await?;
+            Ok(Reply::Go(
+                format!("{name} is removed, and its own volumes are deleted."),
+                link(&["apps"]),
+            ))
         }
         "forget" => {
             apps::forget(&api, name).await?;

@@ -104,6 +104,7 @@ fn settings(view: &View<'_>, app: &App<'_>) -> Markup {
         @for one in &app.members { (member::settings(view, app, one)) }
         @if app.is_stack() || app.members.len() > 1 {
             (Target("/act/apps", &[("name", app.name)]).confirm("remove", means, ("remove", &format!("Remove {}", app.name))))
+            @if view.is_admin() { (super::removal::form(app.name)) }
         }
     }
 }

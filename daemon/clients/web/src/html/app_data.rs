@@ -83,7 +83,7 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
 pub(crate) fn question(notices: &[String]) -> Markup {
     html! {
         div.fields data-plan {
-            p.note { "This backup restores only a part of the app, whose volumes may not match afterwards." }
+            p.note { "This backup restores only a part of an app, whose volumes may not match afterwards." }
             @for notice in notices { p { (notice) } }
             button.danger name="act" value="restore-app-in-part" { "Restore that part" }
         }

@@ -25,6 +25,7 @@ mod no_quorum;
 mod parts;
 pub(crate) mod put_back;
 mod remedies;
+pub(crate) mod removal;
 pub(crate) mod repository;
 mod secrets;
 mod shell;

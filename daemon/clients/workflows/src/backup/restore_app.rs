@@ -19,7 +19,7 @@ pub struct Planned {
     pub saved: Snapshot,
     /// Newer backups that it passes over, and data that it leaves as it is, as sentences.
     pub notices: Vec<String>,
-    /// True if a volume keeps today's files, so that the app's data will be of two moments.
+    /// True if an app's data will be of two moments: a volume keeps today's files, or another app shares a restored volume.
     pub is_partial: bool,
 }
 
@@ -161,7 +161,7 @@ async fn assign(
     }
     check_releases(&nodes, &snapshots)?;
     // Each notice so far names a volume that is not restored.
-    let is_partial = !notices.is_empty();
+    let is_partial = !notices.is_empty() || !app.shared_volumes.is_empty();
     notices.extend(app.backup_gaps(&|time| time.strftime("on %Y-%m-%d %H:%M UTC").to_string()));
     notices.extend(passed_over::notices(&moment.passed_over));
     let spec = RestoreApp {

@@ -28,7 +28,10 @@ pub(crate) async fn lacking(api_client: &ApiClient) -> anyhow::Result<Vec<(Strin
     let services: Vec<Service> = api_client.get("/services?status=true").await?;
     let lacks = |service: Service| {
         let status = service.service_status?;
-        let (runs, wanted) = (status.running_tasks, status.desired_tasks);
+        let (runs, wanted) = (
+            status.running_tasks + status.completed_tasks,
+            status.desired_tasks,
+        );
         let words = format!("{} {runs}/{wanted}", service.spec.name);
         (!service.spec.is_job() && runs < wanted).then(|| (service.id.to_string(), words))
     };

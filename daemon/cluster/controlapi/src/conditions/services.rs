@@ -123,6 +123,9 @@ fn replica<'a>(cluster: &ClusterView, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
     let Some(&(newest, status)) = tasks.first() else {
         return Replica::Changing;
     };
+    if status.state == TaskState::Complete && newest.may_finish() {
+        return Replica::Healthy;
+    }
     let has_failed = |status: &TaskStatus| matches!(status.state, TaskState::Failed | TaskState::Rejected);
     let before = tasks[1..].iter().take(newest.origin.failures as usize);
     let failed: Vec<&TaskStatus> = before

@@ -72,6 +72,16 @@ pub(crate) fn complete_copies(volume: &ReplicatedVolume) -> impl Iterator<Item =
     nodes.filter(|node| volume.is_in_step_on(node))
 }
 
+/// The other apps that mount a volume, sorted.
+pub(crate) fn other_users(draft: &Draft<'_>, app: &str, volume: &str) -> Vec<String> {
+    let services = draft.services();
+    let users = services
+        .iter()
+        .filter(|service| service.spec.task_template.mounts_volume(volume) && service.app() != app);
+    let names: BTreeSet<&str> = users.map(|service| service.app()).collect();
+    names.into_iter().map(str::to_owned).collect()
+}
+
 /// Caches, and the volumes that a global service has on each board, are left out.
 pub(crate) fn of(draft: &Draft<'_>, members: &[Arc<Service>]) -> AppData {
     let (mut data, mut seen) = (AppData::default(), BTreeSet::new());

@@ -91,6 +91,14 @@ pub(crate) fn status(
         container_services,
         entrances: Vec::new(),
         volumes: volumes(draft, &data),
+        shared_volumes: data
+            .saved_volumes()
+            .into_iter()
+            .filter_map(|volume| {
+                let others = data::other_users(draft, name, &volume);
+                (!others.is_empty()).then_some((volume, others))
+            })
+            .collect(),
         risks,
         lacks_managers: managers.filter(|node| !is_gone(draft, &node.id)).count() < SAFE_MANAGERS,
         lost_boards: lost_boards(draft, members, &data),

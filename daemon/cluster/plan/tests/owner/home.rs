@@ -495,6 +495,7 @@ pub fn removal() -> OperationSpec {
     OperationSpec::RemoveApp(RemoveApp {
         app: APP.to_owned(),
         forget: false,
+        volumes: Vec::new(),
     })
 }
 

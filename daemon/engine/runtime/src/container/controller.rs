@@ -14,6 +14,9 @@ use std::time::Duration;
 /// The timeout for a killed process to exit.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The marker in a container's folder that [`Container::note_stop`] writes.
+const STOPPED: &str = "stopped-by-user";
+
 impl Container {
     async fn end_gracefully(&self) -> Result<(), Error> {
         let state = match self.process().await? {
@@ -42,6 +45,28 @@ impl Container {
             Err(_) => self.terminate().await?,
         }
         self.publish("stop", &[]);
+        Ok(())
+    }
+
+    /// Records that a user ends the process of a task whose exit with 0 would be final.
+    pub async fn note_stop(&self) {
+        if self.task.may_finish()
+            && let Err(error) = tokio::fs::write(self.folder().join(STOPPED), "").await
+        {
+            tracing::warn!(container = %self.id, %error, "recording the stop of a task failed");
+        }
+    }
+
+    /// A server that `docker stop` or `docker restart` has ended exits with 0 too, but has not finished its work.
+    pub(super) async fn final_result(&self, outcome: Result<(), Error>) -> Result<(), Error> {
+        outcome?;
+        if self.task.may_finish()
+            && tokio::fs::try_exists(self.folder().join(STOPPED))
+                .await
+                .unwrap_or(false)
+        {
+            return Err(Error::Fatal("a user has stopped the container".to_owned()));
+        }
         Ok(())
     }
 }
@@ -128,7 +153,7 @@ impl Controller for Container {
                 Err(error) => return Err(error),
             };
             if !(self.engine.holds.wait(&self.id).await || self.was_held().await?) {
-                return outcome;
+                return self.final_result(outcome).await;
             }
             self.start_again().await?;
             self.wait_healthy().await?;

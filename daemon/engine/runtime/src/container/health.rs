@@ -97,6 +97,10 @@ impl Container {
             };
             // A volume may move while its program is still starting.
             if !self.engine.holds.wait(&self.id).await {
+                // A setup service often has the image of its server, with the server's health check.
+                if self.task.may_finish() {
+                    return self.final_result(result(&ended)).await;
+                }
                 return result(&ended).and(Err(Error::Fatal(
                     "the container exited before it became healthy".to_owned(),
                 )));

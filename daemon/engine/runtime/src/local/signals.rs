@@ -34,6 +34,9 @@ impl Local {
         let number = number.ok_or_else(|| Error::Invalid(format!("invalid signal: {signal}")))?;
         let own = Container::from_local(&self.engine, container);
         let ends = number == SIGKILL || number == own.signal().await;
+        if ends {
+            own.note_stop().await;
+        }
         if ends && let Some(process) = self.standalone(container) {
             process.stop_by_user().await?;
         }
@@ -193,6 +196,7 @@ impl Local {
                 container = &running;
             }
         }
+        own.note_stop().await;
         if !self.ask_to_end(container, signal).await? {
             return Ok(());
         }

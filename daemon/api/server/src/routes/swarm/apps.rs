@@ -64,7 +64,8 @@ async fn change(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The only operation that the role deploy may start, as that role may delete each of a stack's objects.
+/// The only operation that the role deploy may start, as that role may delete each of a stack's objects. A removal with volumes
+/// takes the administrators' route of all operations.
 async fn remove(
     State(state): State<ApiState>,
     client: Client,
@@ -98,7 +99,11 @@ async fn remove(
         .into());
     }
     let forget = query.flag("forget");
-    let spec = Box::new(OperationSpec::RemoveApp(RemoveApp { app, forget }));
+    let spec = Box::new(OperationSpec::RemoveApp(RemoveApp {
+        app,
+        forget,
+        volumes: Vec::new(),
+    }));
     let request = Request::CreateOperation(query.text_or_empty("operation").into(), spec);
     state.submit_to_swarm(request).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -103,7 +103,11 @@ fn mode(service: &Service) -> &'static str {
 fn status<'a>(service: &Service, tasks: impl Iterator<Item = &'a Task>) -> ServiceStatus {
     let iteration = service.job_status.as_ref().map(|job| job.job_iteration);
     let mut status = ServiceStatus::default();
-    for task in tasks.filter(|task| iteration.is_none() || task.job_iteration == iteration) {
+    let tasks: Vec<&Task> = tasks.collect();
+    for task in tasks
+        .iter()
+        .filter(|task| iteration.is_none() || task.job_iteration == iteration)
+    {
         let (wanted, state) = (task.desired_state, task.status.state);
         if wanted <= TaskState::Complete && state == TaskState::Running {
             status.running_tasks += 1;
@@ -126,6 +130,8 @@ fn status<'a>(service: &Service, tasks: impl Iterator<Item = &'a Task>) -> Servi
         status.desired_tasks = job.max_concurrent.unwrap_or(1);
     } else if let Some(replicas) = service.spec.replicas() {
         status.desired_tasks = replicas;
+        let current = tasks.into_iter().filter(|task| !task.origin.is_archived);
+        status.completed_tasks = Task::finished(current).len() as u64;
     }
     status
 }

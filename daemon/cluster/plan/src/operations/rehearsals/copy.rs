@@ -39,7 +39,8 @@ pub(super) fn members(draft: &Draft<'_>, app: &str) -> Vec<Arc<Service>> {
     let is_copied = |member: &&Arc<Service>| match &member.standalone {
         Some(container) => !container.auto_remove,
         None if member.spec.is_job() => awaited.iter().any(|name| member.spec.called(name)),
-        None => member.spec.replicas() != Some(0),
+        // A restore does not repeat a setup service either.
+        None => member.spec.replicas() != Some(0) && crate::slots::finished_at(draft, member).is_none(),
     };
     all.iter().filter(is_copied).cloned().collect()
 }

@@ -91,7 +91,8 @@ fn lacking(draft: &Draft<'_>) -> BTreeMap<ServiceId, String> {
         let running = wanted()
             .filter(|task| task.status.state == TaskState::Running)
             .count();
-        (running as u64) < service.spec.replicas().unwrap_or(wanted().count() as u64)
+        let finished = model::Task::finished(draft.tasks_of(&service.id).map(|task| &**task));
+        ((running + finished.len()) as u64) < service.spec.replicas().unwrap_or(wanted().count() as u64)
     };
     let is_meant_to_run = |service: &Service| {
         service.standalone.is_none()

@@ -204,7 +204,7 @@ fn is_crash_looping(draft: &Draft<'_>, service: &Service) -> bool {
     tasks.peek().is_some() && tasks.all(|task| task.origin.failures >= CRASH_LOOP)
 }
 
-/// The time since which all of a service's tasks run; none if a task does not, or there is no task.
+/// The time since which all of a service's tasks run or have finished; none if a task does not, or there is no task.
 pub(super) fn running_since(draft: &Draft<'_>, service: &Service) -> Option<Timestamp> {
     let mut latest = None;
     for task in draft.tasks_of(&service.id).filter(|task| task.is_wanted()) {
@@ -214,5 +214,5 @@ pub(super) fn running_since(draft: &Draft<'_>, service: &Service) -> Option<Time
         }
         latest = latest.max(Some(task.status.timestamp));
     }
-    latest
+    latest.or_else(|| crate::slots::finished_at(draft, service))
 }

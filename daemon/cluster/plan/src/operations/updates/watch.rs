@@ -5,7 +5,6 @@ use super::{readiness, record, siblings};
 use crate::draft::Draft;
 use crate::draft::time::{in_words, nanos};
 use crate::operations::{Failure, Next};
-use crate::orchestrator::restart::policy::is_failure;
 use crate::orchestrator::restart::start::STOP_TIMEOUT;
 use crate::orchestrator::update::settings::start_limit;
 use jiff::SignedDuration;
@@ -105,9 +104,7 @@ fn is_healthy(draft: &mut Draft<'_>, operation: &Operation, service: &Service) -
     let tasks = draft.tasks_of(&service.id);
     let new = tasks.filter(|task| Some(task.origin.spec_version) == service.spec_version);
     let new: Vec<_> = new.cloned().collect();
-    let ended = new
-        .iter()
-        .find(|task| is_failure(task) || task.status.state == TaskState::Complete);
+    let ended = new.iter().find(|task| crate::slots::fails_update(draft, task));
     if let Some(task) = ended {
         let error = task.status.err.as_deref().unwrap_or("exit code 0");
         return Err(format!("its task on {} ended: {error}", draft.host_name(task)));
@@ -122,7 +119,7 @@ fn is_healthy(draft: &mut Draft<'_>, operation: &Operation, service: &Service) -
     }
     let is_rolling = status.is_some_and(|status| status.state == UpdateState::Updating);
     let began = operation.phase_start();
-    let waits_since = match new.iter().any(|task| task.is_wanted()) {
+    let waits_since = match new.iter().any(|task| task.is_wanted() || task.has_finished()) {
         true => out_of_service_since(draft, service).map(|since| since.max(began)),
         false => Some(began),
     };

@@ -13,7 +13,7 @@ use crate::draft::time::{SKEW, after, wait};
 use crate::orchestrator::handover;
 use crate::orchestrator::restart::policy::is_failure;
 use crate::platforms;
-use crate::slots::Slot;
+use crate::slots::{Slot, fails_update};
 use model::{Service, Task, TaskId, TaskState, Timestamp};
 use std::sync::Arc;
 
@@ -48,7 +48,7 @@ impl Stage {
         {
             new.clear();
         }
-        if let Some(failed) = failed(&new, settings) {
+        if let Some(failed) = failed(draft, &new, settings) {
             return Self::Failed(failed);
         }
         let Some(task) = slot.wanted().rev().find(|task| !is_dirty(draft, service, task)) else {
@@ -122,14 +122,13 @@ impl Stage {
 }
 
 /// A task of the new version that ended by itself while it was watched, or whose end its successor remembers.
-fn failed(new: &[&Arc<Task>], settings: &Settings) -> Option<TaskId> {
-    let ended = |task: &Task| is_failure(task) || task.status.state == TaskState::Complete;
+fn failed(draft: &Draft<'_>, new: &[&Arc<Task>], settings: &Settings) -> Option<TaskId> {
     let was_watched = |task: &Task| {
         let from = task.origin.ran_from;
         from.is_none_or(|from| after(from, settings.monitor) >= task.status.timestamp)
     };
     new.iter().find_map(|task| {
-        if ended(task) {
+        if fails_update(draft, task) {
             return was_watched(task).then(|| task.id.clone());
         }
         let before = task.origin.replaces.as_ref();
