@@ -63,6 +63,8 @@ pub struct ImageCheck {
     pub at: Timestamp,
     /// The tag's digest; absent after a failure.
     pub digest: Option<String>,
+    /// The paths that the tag's image declares as volumes, and the service's image does not; absent if they were not looked up.
+    pub new_volumes: Option<Vec<String>>,
     /// The reason for a failure.
     pub error: Option<String>,
     /// The number of consecutive failures.

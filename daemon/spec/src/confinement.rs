@@ -1,6 +1,6 @@
 //! Services defined by the role `deploy`, and the volumes that their tasks are denied.
 //!
-//! The leader refuses such a service if it names a reserved volume (`api/server/src/routes/swarm/confinement.rs`). A task's board has the last word
+//! The leader refuses such a service if it names a reserved volume (`plan/src/review/access.rs`). A task's board has the last word
 //! (`runtime/src/container/reserved_volumes.rs`): names may be templates, and volumes may be created later.
 
 use crate::{LabelOptions, NamespaceMode, has_local_options};

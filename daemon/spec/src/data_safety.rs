@@ -1,6 +1,6 @@
 //! Changes of a service that put its data at risk: a program that gets other files than it had, and files that get a second writer.
 //!
-//! Plans of apps and the web page ask or refuse by these rules. The docker command gets a warning, and the cluster a condition.
+//! The leader's review and its conditions apply these rules. So do clients, under a leader that has no review.
 
 use crate::{LabelOptions, folder};
 use model::{Mount, ServiceSpec};

@@ -11,7 +11,7 @@
 //! | module | |
 //! |---|---|
 //! | `routes` | the router and the handlers, by kind of object |
-//! | [`roles`], `host_access` | the role that a route or a service's spec requires |
+//! | [`roles`] | the role that a route requires |
 //! | [`peers`] | requests to other nodes: typed calls, proxying and failover |
 //! | [`backend`], `builds` | the traits that the rest of the daemon implements |
 //! | `boards` | this board and the others, for [`containers`] |
@@ -22,7 +22,6 @@ mod boards;
 mod builds;
 mod find;
 mod headers;
-mod host_access;
 pub mod peers;
 pub mod roles;
 mod routes;

@@ -4,13 +4,13 @@
 //! request before forwarding it, and names the client's role in a header, which is only trusted from managers.
 //!
 //! `deploy` may run any service that stays within its containers; one that reaches the board itself, by its folders, devices or
-//! privileges, takes an administrator (see `host_access`), and so do some volumes (`spec::ReservedVolume`).
+//! privileges, takes an administrator (see `plan::review`), and so do some volumes (`spec::ReservedVolume`).
 
-use crate::{Error, host_access};
+use crate::Error;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue, Method, Uri};
-use model::{AccessRole, Node, ServiceSpec};
+use model::AccessRole;
 use std::convert::Infallible;
 
 /// The role of the client on whose behalf a follower asks; stripped from external requests.
@@ -75,35 +75,12 @@ impl Client {
         })
     }
 
-    /// Checks that the client may ask for such a service in a cluster of these nodes.
-    ///
-    /// # Errors
-    /// 403, naming what requires an administrator.
-    pub fn may_run(&self, spec: &ServiceSpec, nodes: &[Node]) -> Result<(), Error> {
-        match host_access::needed_by(spec).or_else(|| host_access::own_port(spec, nodes)) {
-            Some(what) if self.role < AccessRole::Admin => Err(Error::Forbidden(format!(
-                "access denied: {what} gives a service access to the board itself. That needs the role admin, and you have the \
-                 role {}",
-                self.role
-            ))),
-            _ => Ok(()),
-        }
-    }
-
-    /// Checks that the client may use or change the secret with this name. Backups contain the keys of the cluster's CA, so reading or
-    /// redirecting them amounts to being an administrator.
+    /// Checks that the client may change the secret with this name.
     ///
     /// # Errors
     /// 403 with the role that is needed.
     pub fn may_have_secret(&self, name: &str) -> Result<(), Error> {
-        if model::BackupPlace::of_secret(name).is_none() || self.role == AccessRole::Admin {
-            return Ok(());
-        }
-        Err(Error::Forbidden(format!(
-            "access denied: {name} is the backup key, and backups contain all keys of the cluster. It needs the role admin, \
-             and you have the role {}",
-            self.role
-        )))
+        controlapi::review::secret_refusal(name, self.role).map_or(Ok(()), |text| Err(Error::Forbidden(text)))
     }
 
     /// Tells the leader on whose behalf a request is made.
@@ -269,7 +246,6 @@ fn matches(pattern: &str, path: &str) -> bool {
 mod tests {
     use super::*;
     use AccessRole::{Admin, Deploy, View};
-    use serde_json::json;
 
     #[test]
     fn paths_that_only_resemble_a_route_need_an_administrator() {
@@ -295,11 +271,6 @@ mod tests {
         assert!(create(Admin).is_ok() && create(Deploy).is_ok());
         let refusal = create(View).unwrap_err().to_string();
         assert!(refusal.contains("needs the role deploy"), "{refusal}");
-        // Also on the web page, where a role comes with a password.
-        let on_host = json!({ "TaskTemplate": { "Networks": [{ "Target": "host" }] } });
-        let on_host = client(Deploy).may_run(&serde_json::from_value(on_host).unwrap(), &[]);
-        let refusal = on_host.unwrap_err().to_string();
-        assert!(refusal.ends_with("and you have the role deploy"), "{refusal}");
     }
 
     #[test]

@@ -1,10 +1,13 @@
 //! The objects that go with an app. Networks and files that another app uses stay. Volumes have steps of their own.
 
+use crate::review::{Origin, Way};
 use crate::secrets_configs::{Edit, SecretOrConfig};
 use crate::{ClusterView, Request};
 use management::{APP_LABEL, OperationSpec, RemoveApp};
 use model::errdefs::Error;
-use model::{BackupPlace, Config, Labels, PROJECT_LABEL, STACK_LABEL, Secret, Service, ServiceId};
+use model::{
+    AccessRole, BackupPlace, Config, Labels, PROJECT_LABEL, STACK_LABEL, Secret, Service, ServiceId,
+};
 use state::View;
 use std::cmp::Reverse;
 
@@ -41,7 +44,7 @@ pub(crate) fn requests(view: &View, spec: &RemoveApp) -> Vec<Request> {
         let id = service.id.clone();
         all.push(match service.standalone {
             Some(_) => Request::RemoveContainer { id, volumes: false },
-            None => Request::RemoveService(id),
+            None => Request::RemoveService(id, Origin::admin(Way::Cluster)),
         });
     }
     for network in view.networks() {
@@ -62,7 +65,11 @@ pub(crate) fn requests(view: &View, spec: &RemoveApp) -> Vec<Request> {
     // Last, as clients list a removed app for as long as it has a version's config.
     for config in view.configs() {
         if is_removable::<Config>(config, config.id.as_str(), spec, &others) {
-            all.push(Request::Config(config.id.as_str().to_owned(), Edit::Remove));
+            all.push(Request::Config(
+                config.id.as_str().to_owned(),
+                Edit::Remove,
+                AccessRole::Admin,
+            ));
         }
     }
     all

@@ -1,17 +1,19 @@
 //! A version of an app as one transaction.
 
+use crate::review::{Origin, Terms, Way, secret_refusal};
 use crate::services::{self, ServiceRequest, SpecSource};
-use crate::{networks, secrets_configs, volumes};
+use crate::{networks, secrets_configs, versions, volumes};
 use management::ServiceRevision;
 use model::errdefs::Error;
 use model::{
-    Config, ConfigSpec, NetworkId, NetworkSpec, Secret, SecretSpec, Service, ServiceSpec, Timestamp,
+    AccessRole, Config, ConfigSpec, NetworkId, NetworkSpec, Secret, SecretSpec, Service, ServiceSpec,
+    Timestamp,
 };
 use plan::Reports;
 use rand::Rng;
 use state::{Transaction, View};
 
-/// A [`management::Deployment`] whose new objects have IDs, and whose services the client's role may run.
+/// A [`management::Deployment`] whose new objects have IDs.
 #[derive(Clone, Debug, Default)]
 pub struct Deployment {
     /// The config of the version, with its ID.
@@ -26,6 +28,50 @@ pub struct Deployment {
     pub removed: Vec<ServiceRevision>,
     /// The specs of services, each with the service that it replaces.
     pub services: Vec<(Option<ServiceRevision>, ServiceSpec)>,
+    /// Who asks. The way follows from the other fields.
+    pub origin: Origin,
+    /// That user's name in the history.
+    pub author: Option<String>,
+    /// See [`management::Deployment::based_on`].
+    pub based_on: Option<u32>,
+    /// See [`management::Deployment::agreed`].
+    pub agreed: Option<Vec<String>>,
+    /// See [`management::Deployment::skips_backup`].
+    pub skips_backup: bool,
+}
+
+impl Deployment {
+    /// Records the author in the version, sets the marks of the specs, and returns the terms of the review.
+    pub(crate) fn attribute(&mut self, view: &View) -> Terms {
+        let (role, version) = (self.origin.role, &mut self.version.1);
+        let provenance = versions::provenance(view, version, self.based_on);
+        // A client of an earlier release does not say which version it has started from.
+        let may_be_base = |number: u32| self.based_on.map_or(self.agreed.is_none(), |base| base == number);
+        let file_author = versions::file_author(view, version, may_be_base);
+        versions::stamp(version, self.author.as_deref(), role, file_author.as_deref());
+        let is_foreign =
+            file_author.is_some() || provenance.is_stored && provenance.foreign_version.is_some();
+        for (replaces, spec) in &mut self.services {
+            let old = replaces
+                .as_ref()
+                .and_then(|seen| view.service(&seen.id))
+                .map(|old| &old.spec);
+            match role == AccessRole::Admin && is_foreign {
+                true => plan::review::mark_stored(view, &self.origin, spec, old),
+                false => plan::review::mark(role, spec, old),
+            }
+        }
+        Terms {
+            origin: Origin {
+                role,
+                way: Way::Deployment(provenance),
+                listed_volumes: self.origin.listed_volumes.take(),
+            },
+            version: versions::identity(version).map(|(app, number)| (app.to_owned(), number)),
+            agreed: self.agreed.take(),
+            skips_backup: self.skips_backup,
+        }
+    }
 }
 
 /// The reason why a deployment is refused.
@@ -67,7 +113,7 @@ impl Staged {
 }
 
 /// The service that a plan has seen, unless a user has changed or removed it since.
-pub(crate) fn unchanged<'a>(view: &'a View, seen: &ServiceRevision) -> Result<&'a Service, Error> {
+fn unchanged<'a>(view: &'a View, seen: &ServiceRevision) -> Result<&'a Service, Error> {
     let found = view
         .service(&seen.id)
         .filter(|service| service.standalone.is_none());
@@ -95,8 +141,23 @@ pub(crate) fn decide(
     if view.config(&id.as_str().into()).is_some() {
         return Ok(Transaction::new());
     }
-    if view.configs().any(|config| config.spec.name == version.name) {
+    let (identity, role) = (versions::identity(version), deployment.origin.role);
+    let is_same = |other: &ConfigSpec| {
+        other.name == version.name || identity.is_some() && versions::identity(other) == identity
+    };
+    if view.configs().any(|config| is_same(&config.spec)) {
         return Err(outdated().into());
+    }
+    for (_, spec) in &deployment.configs {
+        // Their labels come from the file, which may be anybody's.
+        versions::check_new(spec, AccessRole::Deploy)?;
+    }
+    if let Some(text) = deployment
+        .secrets
+        .iter()
+        .find_map(|(_, spec)| secret_refusal(&spec.name, role))
+    {
+        return Err(Error::Forbidden(text).into());
     }
     if let Some(app) = version
         .labels
@@ -253,12 +314,6 @@ mod tests {
         let mut service = Service::clone(view.service_named("a").unwrap());
         service.update_status = Some(model::UpdateStatus::default());
         let view = view.apply(2, Transaction::new().update(service)).unwrap();
-        let cluster = crate::ClusterView {
-            view: view.clone(),
-            ..crate::ClusterView::default()
-        };
-        let seen = planned.services[0].0.as_ref().unwrap();
-        crate::PublicView::new(cluster).planned_service(seen).unwrap();
         deploy(&view, planned).unwrap();
     }
 

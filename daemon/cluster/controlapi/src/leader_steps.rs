@@ -1,5 +1,6 @@
 //! Steps of operations that the leader performs itself, by requests to its store.
 
+use crate::review::{Origin, Way};
 use crate::services::ServiceRequest;
 use crate::{ClusterView, Request};
 use management::{Action, Operation, rehearsal_name};
@@ -48,6 +49,7 @@ pub fn requests(
                     standalone: None,
                     node: None,
                     id: None,
+                    origin: Origin::admin(Way::Cluster),
                 }))
             });
             network
@@ -59,7 +61,8 @@ pub fn requests(
         }
         Action::EndRehearsal => {
             let services = view.services().filter(|service| service.app() == rehearsal);
-            let services = services.map(|service| Request::RemoveService(service.id.clone()));
+            let services = services
+                .map(|service| Request::RemoveService(service.id.clone(), Origin::admin(Way::Cluster)));
             services
                 .chain(network.map(|network| Request::RemoveNetwork(network.id.clone())))
                 .collect()

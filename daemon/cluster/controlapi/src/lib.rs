@@ -9,6 +9,7 @@
 //! services, networks, nodes, cluster, secrets and configs   what the docker command asks of a swarm
 //! routes                                                     the owners of host names
 //! deployments                                                a version of an app, as one transaction
+//! review, versions                                           the review of each change of an app; the authors of stored versions
 //! apps                                                       stopping and starting an app; its failed updates
 //! app_removal                                                the objects that go with an app
 //! volumes                                                    replicated volumes
@@ -59,6 +60,7 @@ mod registry_logins;
 mod releases;
 pub mod remote;
 mod request;
+pub mod review;
 mod routes;
 pub mod secrets_configs;
 mod service_names;
@@ -70,6 +72,7 @@ pub mod standalone;
 pub mod standby;
 pub mod subnets;
 pub mod takeover;
+mod versions;
 pub mod volumes;
 
 pub use cluster_view::ClusterView;

@@ -3,9 +3,8 @@
 //! The Engine API reads the store only through [`PublicView`], which never hands out the tables. Methods whose names begin with `reveal_`
 //! return secrets, and are for administrators' routes. No other method does.
 
-use crate::deployments::{self, Deployment, Refusal};
 use crate::{ClusterView, access, certificates, conditions, image_names, key_rotation};
-use management::{ImageUpdateStatus, Operation};
+use management::{DeploymentReview, ImageUpdateStatus, Operation};
 use model::errdefs::Error;
 use model::https::HttpsStatus;
 use model::{
@@ -151,22 +150,16 @@ impl PublicView {
             .map(drop)
     }
 
-    /// The service that the plan of a deployment has seen.
-    ///
-    /// # Errors
-    /// [`Error::Conflict`] if a user has changed or removed it since.
-    pub fn planned_service(&self, seen: &management::ServiceRevision) -> Result<Service, Error> {
-        deployments::unchanged(&self.0.view, seen).map(redacted)
+    /// The consequences of a request for apps, or the reason why the leader would refuse it. Commits nothing.
+    pub fn review(&self, request: crate::Request, rng: &mut impl rand::Rng) -> DeploymentReview {
+        let reviewed = request.review(&self.0.view, &self.0.reports, self.0.now, rng);
+        reviewed.map_or_else(DeploymentReview::from, DeploymentReview::from)
     }
 
-    /// Decides on a deployment without committing it.
-    ///
-    /// # Errors
-    /// The reason why the leader would refuse it.
-    pub fn check_deployment(&self, deployment: Deployment, rng: &mut impl rand::Rng) -> Result<(), Refusal> {
-        let cluster = &self.0;
-        let transaction = deployments::decide(&cluster.view, &cluster.reports, deployment, cluster.now, rng)?;
-        Ok(crate::releases::check(&cluster.view, &transaction)?)
+    /// The same consequences as warnings, for Docker's clients. A request that would be refused has none.
+    pub fn warnings(&self, request: crate::Request, rng: &mut impl rand::Rng) -> Vec<String> {
+        let all = self.review(request, rng).consequences.into_iter().flatten();
+        all.map(|one| one.text.replace(char::is_control, " ")).collect()
     }
 
     /// The image names that users gave.

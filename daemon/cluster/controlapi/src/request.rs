@@ -6,21 +6,22 @@
 use crate::alerts::AlertChange;
 use crate::certificates::HttpsChange;
 use crate::cluster::Rotate;
-use crate::deployments::{self, Deployment};
+use crate::deployments::{self, Deployment, Refusal};
 use crate::key_rotation::Keys;
 use crate::remote::RemoteChange;
+use crate::review::{self, Origin, Reviewed, Terms};
 use crate::secrets_configs::Edit;
 use crate::services::{ServiceRequest, SpecSource};
 use crate::{
     access, apps, cluster, image_names, key_rotation, local_volumes, networks, nodes, operations,
-    registry_logins, releases, services, standalone, volumes,
+    registry_logins, releases, services, standalone, versions, volumes,
 };
 use management::{AppWish, OperationSpec};
 use model::errdefs::Error;
 use model::{
-    ClusterSpec, Config, ConfigSpec, NameChange, NetworkAttachmentConfig, NetworkId, NetworkSpec, NodeId,
-    NodeSpec, OperationId, ReplicatedVolumeSpec, Secret, SecretSpec, ServiceId, StandaloneChange, Timestamp,
-    Version, VolumeId,
+    AccessRole, ClusterSpec, Config, ConfigSpec, NameChange, NetworkAttachmentConfig, NetworkId, NetworkSpec,
+    NodeId, NodeSpec, OperationId, ReplicatedVolumeSpec, Secret, SecretSpec, ServiceId, StandaloneChange,
+    Timestamp, Version, VolumeId,
 };
 use plan::Reports;
 use rand::Rng;
@@ -51,7 +52,7 @@ pub enum Request {
     /// Updates a service, or rolls it back.
     UpdateService(ServiceId, Version, Box<ServiceRequest>, SpecSource),
     /// Removes a service.
-    RemoveService(ServiceId),
+    RemoveService(ServiceId, Origin),
     /// Deploys a version of an app.
     Deploy(Box<Deployment>),
     /// Changes the spec of the app with this name.
@@ -68,8 +69,8 @@ pub enum Request {
     SetBackupPlace(String, Box<SecretSpec>),
     /// Sets the login to a registry; the id is for its secret, if the login is new.
     SetRegistryLogin(String, Box<SecretSpec>),
-    /// Creates, updates or removes the config with this id.
-    Config(String, Edit<ConfigSpec>),
+    /// Creates, updates or removes the config with this id, for a user with this role.
+    Config(String, Edit<ConfigSpec>, AccessRole),
     /// Changes a standalone container.
     ChangeContainer(ServiceId, ContainerChange),
     /// Removes a standalone container.
@@ -153,6 +154,46 @@ impl Request {
         now: Timestamp,
         rng: &mut impl Rng,
     ) -> Result<Transaction, Error> {
+        let reviewed = self.review(view, reports, now, rng);
+        reviewed.map_err(|refusal| refusal.error)?.into_agreed()
+    }
+
+    /// The transaction with its consequences for apps, whether or not the user has agreed to them.
+    pub(crate) fn review(
+        mut self,
+        view: &View,
+        reports: &Reports,
+        now: Timestamp,
+        rng: &mut impl Rng,
+    ) -> Result<Reviewed, Refusal> {
+        let terms = match &mut self {
+            Self::CreateService(service) => Some(service.attribute(None)),
+            // A rollback ignores the sent spec: the previous one comes back with the mark that it had.
+            Self::UpdateService(id, _, service, _) => {
+                Some(service.attribute(view.service(id).map(|old| &old.spec)))
+            }
+            Self::RemoveService(_, origin) => Some(Terms {
+                origin: std::mem::take(origin),
+                ..Terms::default()
+            }),
+            Self::Deploy(deployment) => Some(deployment.attribute(view)),
+            _ => None,
+        };
+        let transaction = self.transaction(view, reports, now, rng)?;
+        let terms = terms.or_else(|| Terms::of_unattributed(view, &transaction));
+        let mut reviewed = review::apply((view, reports), transaction, terms, now, rng)?;
+        plan::join_updates(view, reports, &mut reviewed.transaction, now, rng)?;
+        releases::check(view, &reviewed.transaction)?;
+        Ok(reviewed)
+    }
+
+    fn transaction(
+        self,
+        view: &View,
+        reports: &Reports,
+        now: Timestamp,
+        rng: &mut impl Rng,
+    ) -> Result<Transaction, Refusal> {
         let transaction = match self {
             Self::UpdateCluster(version, spec, rotate) => cluster::update(view, version, *spec, rotate, now),
             Self::SetFloatingAddress(address) => cluster::set_floating_address(view, address, now),
@@ -170,10 +211,8 @@ impl Request {
                 volumes::add_mounted(view, reports, &mut transaction, now, rng)?;
                 Ok(transaction)
             }
-            Self::RemoveService(id) => services::remove(view, &id),
-            Self::Deploy(deployment) => {
-                deployments::decide(view, reports, *deployment, now, rng).map_err(|refusal| refusal.error)
-            }
+            Self::RemoveService(id, _) => services::remove(view, &id),
+            Self::Deploy(deployment) => Ok(deployments::decide(view, reports, *deployment, now, rng)?),
             Self::ChangeApp(name, wish) => apps::wish(view, &name, wish, now),
             Self::DismissAppFailure(id) => apps::dismiss(view, &id, now),
             Self::CreateNetwork(id, spec) => networks::create(view, &id, *spec, now),
@@ -182,7 +221,10 @@ impl Request {
             Self::SetRegistryLogin(id, spec) => registry_logins::set(view, &id, *spec, now),
             Self::Secret(id, edit) => edit.decide::<Secret>(view, &id, now),
             Self::SetBackupPlace(id, spec) => crate::backup_places::set(view, &id, *spec, now),
-            Self::Config(id, edit) => edit.decide::<Config>(view, &id, now),
+            Self::Config(id, edit, role) => {
+                versions::check_edit(view, &id, &edit, role)?;
+                edit.decide::<Config>(view, &id, now)
+            }
             Self::ChangeContainer(id, change) => match change {
                 ContainerChange::Name(name) => standalone::rename(view, &id, &name, now),
                 ContainerChange::Settings(change) => standalone::change(view, &id, &change, now),
@@ -209,7 +251,6 @@ impl Request {
             Self::Alerts(change) => change.decide(view, now),
             Self::Remote(change) => change.decide(view, now, rng),
         }?;
-        releases::check(view, &transaction)?;
         Ok(transaction)
     }
 
@@ -226,7 +267,7 @@ impl Request {
             | Self::Secret(_, Edit::Create(_))
             | Self::SetBackupPlace(..)
             | Self::SetRegistryLogin(..)
-            | Self::Config(_, Edit::Create(_))
+            | Self::Config(_, Edit::Create(_), _)
             | Self::CreateVolume(..)
             | Self::Https(_)
             | Self::Alerts(_)
@@ -240,7 +281,7 @@ impl Request {
             | Self::SetFloatingAddress(_)
             | Self::RevokeAccess(_)
             | Self::RemoveNode { .. }
-            | Self::RemoveService(_)
+            | Self::RemoveService(..)
             | Self::DismissAppFailure(_)
             | Self::RemoveNetwork(_)
             | Self::Secret(..)

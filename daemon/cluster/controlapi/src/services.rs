@@ -1,6 +1,7 @@
 //! Services: create, update, roll back, remove.
 
 use crate::name_conflict::name_conflict;
+use crate::review::{Origin, Terms, Way};
 use crate::{
     networks, port_ranges, routes, secrets_configs, service_names, size_limits, standalone, volumes,
 };
@@ -37,6 +38,21 @@ pub struct ServiceRequest {
     pub node: Option<NodeId>,
     /// The id of a new service. Absent: one that is made up.
     pub id: Option<ServiceId>,
+    /// Who asks.
+    pub origin: Origin,
+}
+
+impl ServiceRequest {
+    /// Sets the mark of the spec that replaces `old`, and returns the terms of the review.
+    pub(crate) fn attribute(&mut self, old: Option<&ServiceSpec>) -> Terms {
+        if self.standalone.is_none() && self.origin.way != Way::Cluster {
+            plan::review::mark(self.origin.role, &mut self.spec, old);
+        }
+        Terms {
+            origin: std::mem::take(&mut self.origin),
+            ..Terms::default()
+        }
+    }
 }
 
 impl From<ServiceSpec> for ServiceRequest {
@@ -64,6 +80,7 @@ pub fn create(
         mut standalone,
         node,
         id,
+        ..
     } = asked.into();
     // Except for standalone containers: the earlier request for one may be about to discard it.
     if let Some(id) = id

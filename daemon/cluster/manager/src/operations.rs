@@ -29,8 +29,16 @@ impl Manager {
     }
 
     /// Takes a registry's answer about the tag in a service's `image`: the digest, or an error.
-    pub fn report_image_check(&self, service: &ServiceId, image: &str, answer: Result<String, String>) {
-        self.inner.reported.take_image_check(service, image, answer);
+    pub fn report_image_check(
+        &self,
+        service: &ServiceId,
+        image: &str,
+        answer: Result<String, String>,
+        new_volumes: Option<Vec<String>>,
+    ) {
+        self.inner
+            .reported
+            .take_image_check(service, image, answer, new_volumes);
     }
 
     /// Takes the result of a look for a new release at a URL.

@@ -42,6 +42,7 @@ mod operations;
 mod orchestrator;
 mod platforms;
 mod quorum;
+pub mod review;
 mod scheduler;
 mod shared_networks;
 mod slots;

@@ -3,9 +3,11 @@
 use crate::Key;
 use crate::kinds::Tables;
 use imbl::{OrdMap, OrdSet};
-use model::{Cluster, ClusterKeys, NodeId, Service, ServiceId, Task, TaskId};
+use model::{Cluster, ClusterKeys, NodeId, ReplicatedVolume, Service, ServiceId, Task, TaskId, VolumeId};
 use serde::Serialize;
 use std::sync::Arc;
+
+type ServiceIndex = OrdSet<(String, ServiceId)>;
 
 /// One moment of the store. Cloning it is cheap: maps share what did not change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -16,6 +18,10 @@ pub struct View {
     pub(crate) tasks_of_node: OrdMap<NodeId, OrdSet<TaskId>>,
     /// The objects that users create by name, by their kind's noun and that name.
     named: OrdMap<(&'static str, String), Key>,
+    /// Services and containers, by their app.
+    members: ServiceIndex,
+    /// Services and containers, by the volumes that they name.
+    volume_users: ServiceIndex,
     /// The number of services and tasks that have ranges of ports.
     pub(crate) with_port_ranges: usize,
 }
@@ -42,6 +48,31 @@ impl View {
             Key::Service(id) => self.service(id),
             _ => None,
         }
+    }
+
+    /// The replicated volume of this name.
+    pub fn volume_named(&self, name: &str) -> Option<&Arc<ReplicatedVolume>> {
+        match self.owner_of_name(&Key::Volume(VolumeId::default()), name)? {
+            Key::Volume(id) => self.volume(id),
+            _ => None,
+        }
+    }
+
+    /// The services and standalone containers of an app, by id.
+    pub fn members_of<'a>(&'a self, app: &str) -> impl Iterator<Item = &'a Service> + use<'a> {
+        self.services_in(&self.members, app.to_owned())
+    }
+
+    /// The services and standalone containers whose specs name a volume, by id.
+    pub fn users_of_volume<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Service> + use<'a> {
+        self.services_in(&self.volume_users, name.to_owned())
+    }
+
+    fn services_in<'a>(&'a self, index: &'a ServiceIndex, key: String) -> impl Iterator<Item = &'a Service> {
+        index
+            .range::<_, (String, ServiceId)>((key.clone(), ServiceId::default())..)
+            .take_while(move |(found, _)| *found == key)
+            .filter_map(move |(_, id)| self.service(id).map(|service| &**service))
     }
 
     /// The object of the same kind as `key` that has this name.
@@ -99,6 +130,14 @@ impl View {
         if let Some(name) = self.tables.name(key) {
             self.named.insert((key.noun(), name.to_owned()), key.clone());
         }
+        if let Key::Service(id) = key
+            && let Some(service) = self.tables.services.get(id)
+        {
+            self.members.insert((service.app().to_owned(), id.clone()));
+            for volume in service.spec.task_template.volumes() {
+                self.volume_users.insert((volume.to_owned(), id.clone()));
+            }
+        }
         if let Key::Task(id) = key
             && let Some(task) = self.tables.tasks.get(id)
         {
@@ -114,6 +153,14 @@ impl View {
         self.with_port_ranges -= usize::from(self.has_port_ranges(key));
         if let Some(name) = self.tables.name(key) {
             self.named.remove(&(key.noun(), name.to_owned()));
+        }
+        if let Key::Service(id) = key
+            && let Some(service) = self.tables.services.get(id)
+        {
+            self.members.remove(&(service.app().to_owned(), id.clone()));
+            for volume in service.spec.task_template.volumes() {
+                self.volume_users.remove(&(volume.to_owned(), id.clone()));
+            }
         }
         if let Key::Task(id) = key
             && let Some(task) = self.tables.tasks.get(id)

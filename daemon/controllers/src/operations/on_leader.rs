@@ -76,7 +76,7 @@ async fn read_log(manager: &Manager, cluster: &ClusterView, task: &TaskId) -> St
 async fn remove_from_app(manager: &Manager, request: Request) -> Result<(), Error> {
     let (container, may_stay) = match &request {
         Request::RemoveContainer { id, .. } => (Some(id.clone()), false),
-        Request::RemoveService(_) => (None, false),
+        Request::RemoveService(..) => (None, false),
         _ => (None, true),
     };
     if let Err(error) = manager.submit(request).await {

@@ -3,7 +3,7 @@
 use crate::Backend;
 use manager::Manager;
 use model::errdefs::Error;
-use model::{Service, tag_and_digest};
+use model::{AppUpdateMode, Service, tag_and_digest};
 use node::loop_inputs::Inputs;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,6 +15,9 @@ use tokio_util::task::AbortOnDropHandle;
 const MIN_PAUSE: Duration = Duration::from_millis(500);
 /// The longest time between two passes while a service is polled, as the clock may jump.
 const MAX_PAUSE: Duration = Duration::from_secs(300);
+/// The most volumes of an image that are reported, and the most bytes of each path.
+const MAX_VOLUMES: usize = 32;
+const MAX_PATH: usize = 255;
 
 /// Runs one check at a time for each registry, so that a registry that hangs delays no other.
 pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs) {
@@ -52,7 +55,42 @@ impl Backend {
             Ok(login) => Box::pin(self.newest_digest(manager, service, tag, login)).await,
             Err(error) => Err(error),
         };
-        manager.report_image_check(&service.id, image, answer.map_err(|error| error.to_string()));
+        let new_volumes = match &answer {
+            Ok(digest) => Box::pin(self.new_volumes(manager, service, digest)).await,
+            Err(_) => None,
+        };
+        let answer = answer.map_err(|error| error.to_string());
+        manager.report_image_check(&service.id, image, answer, new_volumes);
+    }
+
+    /// The paths that only the image of an automatic update declares as volumes. A lookup can count against a registry's limit of pulls, so each
+    /// digest gets one.
+    async fn new_volumes(&self, manager: &Manager, service: &Service, digest: &str) -> Option<Vec<String>> {
+        let image = service.spec.image();
+        let (tag, own) = tag_and_digest(image)?;
+        let is_automatic =
+            spec::LabelOptions::checked(&service.spec.labels).update.mode == AppUpdateMode::Auto;
+        if own == digest || !is_automatic || spec::data_places(&service.spec).is_empty() {
+            return None;
+        }
+        let last = manager.seen().reports.image_checks.get(&service.id).cloned();
+        let last = last.filter(|last| last.image == image && last.digest.as_deref() == Some(digest));
+        if let Some(known) = last.and_then(|last| last.new_volumes) {
+            return Some(known);
+        }
+        let login = manager.store().view().login_of(service);
+        let (images, login) = (self.runtime.images(), runtime::credentials(login.as_ref()).ok()?);
+        let newer = format!("{tag}@{digest}");
+        let mut paths = Box::pin(images.declared_volumes(&newer, login.clone()))
+            .await
+            .ok()?;
+        paths.retain(|path| path.len() <= MAX_PATH && !path.contains(char::is_control));
+        paths.truncate(MAX_VOLUMES);
+        if !paths.is_empty() {
+            let known = Box::pin(images.declared_volumes(image, login)).await.ok()?;
+            paths.retain(|path| !known.contains(path));
+        }
+        Some(paths)
     }
 
     /// The digest of a tag, or a digest that the service knows if the boards' images are the same in both.

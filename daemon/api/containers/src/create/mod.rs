@@ -28,6 +28,8 @@ pub use warnings::log as log_warnings;
 pub(crate) use warnings::usage as usage_warnings;
 
 use crate::{BoardImage, Containers, Error};
+use controlapi::Request;
+use controlapi::review::{Origin, Way};
 use controlapi::services::ServiceRequest;
 use model::{CreateRequest, Hidden, Platform, ServiceId};
 use new_container::NewContainer;
@@ -134,14 +136,16 @@ impl Containers {
         self.choose_image(&mut new, &image, create.asked.as_ref(), auth)
             .await?;
         network_settings::apply(&mut new, &networks);
-        let begin = || {
-            self.cluster.create_container(ServiceRequest {
-                id: service.clone(),
-                standalone: Some(new.standalone.clone()),
-                node: node.map(Into::into),
-                ..new.spec.clone().into()
-            })
-        };
+        let request = Box::new(ServiceRequest {
+            id: service,
+            standalone: Some(new.standalone.clone()),
+            node: node.map(Into::into),
+            // Only administrators have the routes that create containers.
+            origin: Origin::admin(Way::Docker),
+            ..new.spec.clone().into()
+        });
+        new.warnings.extend(Box::pin(self.consequences(&request)).await?);
+        let begin = || self.cluster.create_container(ServiceRequest::clone(&request));
         let mut created = begin().await;
         let failed = created.as_ref().err().map(Error::kind);
         if !earlier.is_empty() && matches!(failed, Some(Error::Conflict(_) | Error::Invalid(_))) {
@@ -159,6 +163,25 @@ impl Containers {
             id: status.and_then(|status| status.container_id).unwrap_or_default(),
             warnings: new.warnings,
         })
+    }
+
+    /// The review's warnings. A container outside a project that has neither mounts nor options has none, and saves a read of the store.
+    async fn consequences(&self, request: &ServiceRequest) -> Result<Vec<String>, Error> {
+        let spec = &request.spec;
+        let mut labels = spec
+            .task_template
+            .container_spec
+            .iter()
+            .flat_map(|container| &container.labels);
+        let is_in_project = labels.any(|labels| labels.contains_key(model::PROJECT_LABEL));
+        if !is_in_project && spec.labels.is_empty() && spec::data_places(spec).is_empty() {
+            return Ok(Vec::new());
+        }
+        let view = self.cluster.view().await?;
+        Ok(view.warnings(
+            Request::CreateService(Box::new(request.clone())),
+            &mut rand::rng(),
+        ))
     }
 
     /// This board, whose node id is `node`, as the one that was asked for a container of an image.

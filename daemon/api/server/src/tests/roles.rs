@@ -38,12 +38,30 @@ async fn a_role_is_enforced_and_carried_to_the_leader() {
 async fn deployers_have_no_access_to_boards() {
     let spec = r#"{"Name":"x","Mode":{"Replicated":{}},"TaskTemplate":{"ContainerSpec":{"Image":"x",
         "Mounts":[{"Type":"bind","Source":"/run","Target":"/x"}]}}}"#;
-    for (role, path, status) in [
-        ("deploy", "/services/create", 403),
-        ("deploy", "/services/s1234/update?version=1", 403),
-        ("admin", "/services/create", 201),
+    let web = spec.replacen(r#""Name":"x""#, r#""Name":"web""#, 1);
+    for (role, path, spec, status) in [
+        ("deploy", "/services/create", spec, 403),
+        ("deploy", "/services/s1234/update?version=7", web.as_str(), 403),
+        ("admin", "/services/create", spec, 201),
     ] {
         assert_eq!(asked_as(role, "POST", path, spec).await, status, "{role} {path}");
+    }
+}
+
+#[tokio::test]
+async fn the_review_of_a_service_has_the_clients_role() {
+    let body = r#"{"Replaces":{"ID":"s1234","Version":{"Index":7}},
+        "Spec":{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"nginx","CapabilityAdd":["SYS_ADMIN"]}}}}"#;
+    for (role, part) in [("deploy", "you have the role deploy"), ("admin", "board-access")] {
+        let (status, _, review) = ask_as(
+            role,
+            Arc::default(),
+            "PUT",
+            "/bramble/deployments/check-service",
+            body,
+        )
+        .await;
+        assert!(status == 200 && review.contains(part), "{role}: {review}");
     }
 }
 

@@ -19,7 +19,13 @@ impl ReportedState {
     }
 
     /// Takes the digest of the tag in a service's `image`, or the reason why it is unknown.
-    pub fn take_image_check(&self, service: &ServiceId, image: &str, answer: Result<String, String>) {
+    pub fn take_image_check(
+        &self,
+        service: &ServiceId,
+        image: &str,
+        answer: Result<String, String>,
+        new_volumes: Option<Vec<String>>,
+    ) {
         let at = self.clock.now();
         let mut inner = self.inner.lock();
         let checks = &mut Arc::make_mut(&mut inner.reports).image_checks;
@@ -33,6 +39,7 @@ impl ReportedState {
             failures: if answer.is_ok() { 0 } else { failures },
             error: answer.as_ref().err().map(plain),
             digest: answer.ok(),
+            new_volumes,
         };
         checks.insert(service.clone(), check);
         drop(inner);

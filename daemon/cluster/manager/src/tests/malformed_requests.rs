@@ -10,6 +10,7 @@ use super::malformed;
 use crate::Manager;
 use crate::reported_state::RaftReport;
 use controlapi::Request;
+use controlapi::review::{Origin, Way};
 use controlapi::services::{ServiceRequest, SpecSource};
 use model::{
     Cluster, NetworkId, NetworkSpec, Node, NodeId, Replicated, Service, ServiceId, ServiceSpec, Standalone,
@@ -140,6 +141,7 @@ impl TestManager {
                 if let Some(spec) = spec(body, size, place) {
                     let asked = ServiceRequest {
                         standalone: standalone.then(Standalone::default),
+                        origin: Origin::admin(Way::Docker),
                         ..ServiceRequest::from(spec)
                     };
                     let _ = self.manager.submit(Request::CreateService(Box::new(asked))).await;
@@ -173,7 +175,10 @@ impl TestManager {
             }
             Ask::Remove(at) => {
                 if let Some(old) = self.nth(at) {
-                    let _ = self.manager.submit(Request::RemoveService(old.id)).await;
+                    let _ = self
+                        .manager
+                        .submit(Request::RemoveService(old.id, Origin::admin(Way::Docker)))
+                        .await;
                 }
             }
             Ask::Fail(size) => self.fail(size),

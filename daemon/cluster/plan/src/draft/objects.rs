@@ -72,6 +72,11 @@ impl<'a> Draft<'a> {
         Self::resume(PlanCache::default(), view, reports, now, rng)
     }
 
+    /// The store without this plan's changes.
+    pub fn stored_view(&self) -> &'a View {
+        self.view
+    }
+
     /// A draft of the store's moment, in which only that is due which has changed since the cache's last plan.
     pub fn resume(
         mut cache: PlanCache,

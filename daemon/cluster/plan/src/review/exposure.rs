@@ -66,10 +66,7 @@ pub(crate) fn consequences(
 }
 
 fn members_of<'v>(view: &'v View, app: &str) -> Vec<&'v Service> {
-    view.services()
-        .map(|service| &**service)
-        .filter(|service| service.app() == app)
-        .collect()
+    view.members_of(app).collect()
 }
 
 /// The same service in the other view, in whichever app.

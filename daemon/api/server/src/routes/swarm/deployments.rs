@@ -1,19 +1,20 @@
 //! `/bramble/deployments`: a version of an app, checked or committed as a whole. Docker has no such routes.
 
-use super::{confinement, networks, services};
+use super::{networks, origin, services};
+use crate::Error;
 use crate::peers::IdempotencyKey;
 use crate::roles::Client;
 use crate::state::ApiState;
-use crate::{Error, host_access};
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{post, put};
 use axum::{Json, Router};
 use controlapi::deployments::{self, Refusal};
+use controlapi::services::{ServiceRequest, SpecSource};
 use controlapi::{PublicView, Request};
 use httpd::HttpError;
 use httpd::body::JsonBody;
-use management::{DeployedService, Deployment, DeploymentRemark, DeploymentReview};
+use management::{DeployedService, Deployment, DeploymentReview};
 use model::ServiceId;
 use std::collections::BTreeMap;
 
@@ -26,6 +27,7 @@ const MAX_OBJECTS: usize = 1000;
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
         .route("/bramble/deployments/check", put(check))
+        .route("/bramble/deployments/check-service", put(check_service))
         .route("/bramble/deployments/create", post(create))
 }
 
@@ -37,21 +39,32 @@ async fn check(
 ) -> Result<Json<DeploymentReview>, HttpError> {
     check_size(&deployment)?;
     let view = state.backend.view().await?;
-    let board_access = deployment
-        .services
-        .iter()
-        .filter_map(|one| new_access(&view, one));
-    let board_access = board_access.collect();
-    let admitted = Box::pin(admit(&state, &client, &view, new_id(), deployment)).await;
-    let decided = admitted.and_then(|admitted| view.check_deployment(admitted, &mut rand::rng()));
-    let refusal = decided.err().map(|Refusal { service, error }| DeploymentRemark {
-        service,
-        text: error.to_string(),
-    });
-    Ok(Json(DeploymentReview {
-        refusal,
-        board_access,
+    let request = Box::pin(request(&state, &client, &view, new_id(), deployment)).await;
+    Ok(Json(match request {
+        Ok(request) => view.review(request, &mut rand::rng()),
+        Err(error) => Refusal::from(error).into(),
     }))
+}
+
+/// The same for a spec that is meant for Docker's routes, and so refers to secrets and configs by ID.
+async fn check_service(
+    State(state): State<ApiState>,
+    client: Client,
+    JsonBody(service): JsonBody<DeployedService>,
+) -> Result<Json<DeploymentReview>, HttpError> {
+    let DeployedService { replaces, mut spec } = service;
+    services::normalize(&mut spec);
+    let origin = origin::of_service(&state, &client, Some(&spec)).await?;
+    let view = state.backend.view().await?;
+    let asked = Box::new(ServiceRequest {
+        origin,
+        ..spec.into()
+    });
+    let request = match replaces {
+        Some(seen) => Request::UpdateService(seen.id, seen.version, asked, SpecSource::Given),
+        None => Request::CreateService(asked),
+    };
+    Ok(Json(view.review(request, &mut rand::rng())))
 }
 
 async fn create(
@@ -62,12 +75,8 @@ async fn create(
 ) -> Result<StatusCode, HttpError> {
     check_size(&deployment)?;
     let (view, id) = (state.backend.view().await?, IdempotencyKey::of(&headers).id);
-    // After an earlier leader's commit, the services are no longer those of the plan.
-    if view.configs().iter().all(|config| config.id.as_str() != id) {
-        let admitted = Box::pin(admit(&state, &client, &view, id, deployment)).await;
-        let admitted = admitted.map_err(|refusal| refusal.error)?;
-        state.backend.submit(Request::Deploy(Box::new(admitted))).await?;
-    }
+    let request = Box::pin(request(&state, &client, &view, id, deployment)).await?;
+    state.backend.submit(request).await?;
     Ok(StatusCode::CREATED)
 }
 
@@ -91,33 +100,25 @@ fn with_ids<Spec>(specs: Vec<Spec>) -> Vec<(String, Spec)> {
     specs.into_iter().map(|spec| (new_id(), spec)).collect()
 }
 
-/// The setting by which a service gets access to its board, unless the service has that access already.
-fn new_access(view: &PublicView, service: &DeployedService) -> Option<DeploymentRemark> {
-    let text = host_access::needed_by(&service.spec)?;
-    let old = service
-        .replaces
-        .as_ref()
-        .and_then(|revision| view.planned_service(revision).ok());
-    let had = old.and_then(|old| host_access::needed_by(&old.spec));
-    (had.as_ref() != Some(&text)).then(|| DeploymentRemark {
-        service: Some(service.spec.name.clone()),
-        text,
-    })
-}
-
-/// Gives the new objects IDs, and checks each object against the client's role as its own route would.
-async fn admit(
+/// Gives the new objects IDs, and resolves the services' references.
+async fn request(
     state: &ApiState,
     client: &Client,
     view: &PublicView,
     version_id: String,
     deployment: Deployment,
-) -> Result<deployments::Deployment, Refusal> {
-    let mut admitted = deployments::Deployment {
+) -> Result<Request, Error> {
+    let origin = origin::with_volumes(state, client).await?;
+    let mut resolved = deployments::Deployment {
         version: (version_id, deployment.version),
         secrets: with_ids(deployment.secrets),
         configs: with_ids(deployment.configs),
         removed: deployment.removed,
+        origin,
+        author: client.author.clone(),
+        based_on: deployment.based_on,
+        agreed: deployment.agreed,
+        skips_backup: deployment.skips_backup,
         ..deployments::Deployment::default()
     };
     let (mut secrets, mut configs) = (BTreeMap::new(), BTreeMap::new());
@@ -131,18 +132,17 @@ async fn admit(
             .iter()
             .map(|one| (one.spec.name.clone(), one.id.to_string())),
     );
-    for (id, spec) in &admitted.secrets {
-        client.may_have_secret(&spec.name)?;
+    for (id, spec) in &resolved.secrets {
         secrets.insert(spec.name.clone(), id.clone());
     }
     configs.extend(
-        admitted
+        resolved
             .configs
             .iter()
             .map(|(id, spec)| (spec.name.clone(), id.clone())),
     );
     for body in &deployment.networks {
-        admitted
+        resolved
             .networks
             .push((new_id().into(), networks::spec_in(body)?));
     }
@@ -151,16 +151,7 @@ async fn admit(
         spec.resolve_references(&|name| secrets.get(name).cloned(), &|name| {
             configs.get(name).cloned()
         });
-        let old = replaces
-            .as_ref()
-            .map(|revision| view.planned_service(revision))
-            .transpose()?;
-        let refusal = Refusal::of(&spec.name);
-        let old = old.as_ref().map(|old| &old.spec);
-        confinement::admit(state, client, &mut spec, old)
-            .await
-            .map_err(refusal)?;
-        admitted.services.push((replaces, spec));
+        resolved.services.push((replaces, spec));
     }
-    Ok(admitted)
+    Ok(Request::Deploy(Box::new(resolved)))
 }

@@ -3,7 +3,6 @@
 mod alerts;
 mod apps;
 mod cluster;
-mod confinement;
 mod contexts;
 mod deployments;
 mod devices;
@@ -12,6 +11,7 @@ mod image_updates;
 mod logs;
 pub mod networks;
 mod nodes;
+mod origin;
 mod pinning;
 mod secrets_configs;
 mod services;

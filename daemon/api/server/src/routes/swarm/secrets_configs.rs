@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// What differs between secrets and configs.
 trait Served: SecretOrConfig<Spec: DeserializeOwned + Send> + Named + Serialize + Send + Sync {
     fn all(view: &PublicView, client: &Client) -> Vec<Arc<Self>>;
-    fn request(id: String, edit: Edit<Self::Spec>) -> Request;
+    fn request(id: String, edit: Edit<Self::Spec>, client: &Client) -> Request;
 }
 
 impl Served for Secret {
@@ -33,7 +33,7 @@ impl Served for Secret {
         }
         secrets
     }
-    fn request(id: String, edit: Edit<SecretSpec>) -> Request {
+    fn request(id: String, edit: Edit<SecretSpec>, _: &Client) -> Request {
         Request::Secret(id, edit)
     }
 }
@@ -42,8 +42,8 @@ impl Served for Config {
     fn all(view: &PublicView, _: &Client) -> Vec<Arc<Self>> {
         view.configs()
     }
-    fn request(id: String, edit: Edit<ConfigSpec>) -> Request {
-        Request::Config(id, edit)
+    fn request(id: String, edit: Edit<ConfigSpec>, client: &Client) -> Request {
+        Request::Config(id, edit, client.role)
     }
 }
 
@@ -104,7 +104,7 @@ async fn create<D: Served>(
     client.may_have_secret(D::fields(&spec).name)?;
     let id = IdempotencyKey::of(&headers).id;
     state
-        .submit_to_swarm(D::request(id.clone(), Edit::Create(spec)))
+        .submit_to_swarm(D::request(id.clone(), Edit::Create(spec), &client))
         .await?;
     Ok((StatusCode::CREATED, Json(json!({ "ID": id }))))
 }
@@ -128,7 +128,7 @@ async fn update<D: Served>(
     let (version, view) = (query.version()?, state.backend.view().await?);
     let object = find(D::all(&view, &client), &id)?;
     client.may_have_secret(&object.name())?;
-    let request = D::request(object.id().to_owned(), Edit::Update(version, spec));
+    let request = D::request(object.id().to_owned(), Edit::Update(version, spec), &client);
     if query.flag("dry_run") {
         return Ok(view.check(request, &mut rand::rng())?);
     }
@@ -142,7 +142,7 @@ async fn remove<D: Served>(
 ) -> Result<StatusCode, HttpError> {
     let object = find(D::all(&state.backend.view().await?, &client), &id)?;
     client.may_have_secret(&object.name())?;
-    let request = D::request(object.id().to_owned(), Edit::Remove);
+    let request = D::request(object.id().to_owned(), Edit::Remove, &client);
     state.submit_to_swarm(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }

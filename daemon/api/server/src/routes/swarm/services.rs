@@ -4,7 +4,7 @@ use crate::find::find;
 use crate::peers::IdempotencyKey;
 use crate::roles::Client;
 use crate::routes::swarm::unfolded::Unfolded;
-use crate::routes::swarm::{confinement, pinning, warnings};
+use crate::routes::swarm::{origin, pinning, warnings};
 use crate::state::ApiState;
 use crate::unconfirmed_images;
 use crate::{Error, registry_auth};
@@ -175,22 +175,21 @@ pub(crate) async fn create(
     request: Request,
 ) -> Result<(StatusCode, Json<Value>), HttpError> {
     let mut spec = spec_in(&body::of(request).await?)?;
-    confinement::admit(&state, &client, &mut spec, None).await?;
+    let origin = origin::of_service(&state, &client, Some(&spec)).await?;
+    let view = state.backend.view().await?;
     let mut warnings = warnings::of(&spec, Timestamp::now());
-    warnings.extend(spec::new_writers(None, &spec));
-    warnings.extend(warnings::of_networks(
-        &spec,
-        &state.backend.view().await?.networks(),
-    ));
+    warnings.extend(warnings::of_networks(&spec, &view.networks()));
     let spread = warnings::spread_volumes(&spec);
     warnings.extend(unconfirmed_images::settle(&headers, &mut spec, None));
     let id: ServiceId = IdempotencyKey::of(&headers).id.into();
     let service = ServiceRequest {
         id: Some(id.clone()),
         registry_auth: registry_auth(&headers),
+        origin,
         ..spec.into()
     };
     let request = controlapi::Request::CreateService(Box::new(service));
+    warnings.extend(view.warnings(request.clone(), &mut rand::rng()));
     state.submit_to_swarm(request).await?;
     warnings.extend(volume_warning(&state, spread).await);
     let mut made = json!({ "ID": id });
@@ -280,14 +279,9 @@ pub(crate) async fn update(
     if let Some(spec) = spec.as_mut().filter(|_| is_docker_29 && unconfirmed.is_none()) {
         unconfirmed = pinning::pin(&state, &headers, spec, &service).await;
     }
-    match (&mut spec, &service.previous_spec) {
-        (Some(spec), _) => confinement::admit(&state, &client, spec, Some(&service.spec)).await?,
-        (None, Some(previous)) => {
-            confinement::admit_rollback(&state, &client, &service.spec, previous).await?
-        }
-        (None, None) => {}
-    }
-    // A version that the service gets only later would pass the store's check, with decisions about an older spec.
+    let wanted = spec.as_ref().or(service.previous_spec.as_ref());
+    let origin = origin::of_service(&state, &client, wanted).await?;
+    // A version that the service gets only later would pass the store's check, with the volumes of an older spec.
     if client.role < AccessRole::Admin && version > service.meta.version {
         return Err(Error::out_of_sequence().into());
     }
@@ -300,18 +294,16 @@ pub(crate) async fn update(
         view.is_app_stopped(&service)
             .then(|| warnings::of_stopped_app(service.app())),
     );
-    warnings.extend(
-        spec.iter()
-            .flat_map(|spec| warnings::of_data(&service.spec, spec)),
-    );
     let mut spread: Vec<String> = spec.iter().flat_map(warnings::spread_volumes).collect();
     let before = warnings::spread_volumes(&service.spec);
     spread.retain(|name| !before.contains(name));
     let changed = ServiceRequest {
         registry_auth: registry_auth(&headers),
+        origin,
         ..spec.unwrap_or_default().into()
     };
     let request = controlapi::Request::UpdateService(service.id, version, Box::new(changed), source);
+    warnings.extend(view.warnings(request.clone(), &mut rand::rng()));
     state.submit_to_swarm(request).await?;
     warnings.extend(volume_warning(&state, spread).await);
     let warnings = Some(warnings).filter(|all| !all.is_empty());
@@ -319,9 +311,14 @@ pub(crate) async fn update(
 }
 
 /// `DELETE /services/{id}`
-pub(crate) async fn remove(State(state): State<ApiState>, Path(id): Path<String>) -> Result<(), HttpError> {
+pub(crate) async fn remove(
+    State(state): State<ApiState>,
+    Path(id): Path<String>,
+    client: Client,
+) -> Result<(), HttpError> {
+    let origin = origin::of_service(&state, &client, None).await?;
     let service = one(&state.backend.view().await?, &id)?;
-    let request = controlapi::Request::RemoveService(service.id);
+    let request = controlapi::Request::RemoveService(service.id, origin);
     Ok(state.submit_to_swarm(request).await?)
 }
 

@@ -64,13 +64,6 @@ pub(crate) fn of_networks(spec: &ServiceSpec, networks: &[Network]) -> Vec<Strin
     warnings
 }
 
-/// The risks of an update to a service's data.
-pub(crate) fn of_data(old: &ServiceSpec, new: &ServiceSpec) -> Vec<String> {
-    let other = spec::other_data(&spec::data_places(old), new);
-    let other = other.iter().map(ToString::to_string);
-    other.chain(spec::new_writers(Some(old), new)).collect()
-}
-
 /// The volumes of which a service's tasks have one on each board, unless these are replicated ones or the user has said that this is intended.
 pub(crate) fn spread_volumes(spec: &ServiceSpec) -> Vec<String> {
     let is_spread = spec.is_global() || spec.replicas().is_some_and(|replicas| replicas > 1);

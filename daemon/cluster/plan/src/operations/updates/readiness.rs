@@ -103,6 +103,12 @@ fn of_confirmed(
     if let Err(reason) = check_no_offer(draft, service).and_then(|()| check_managers(draft, Format::Upkeep)) {
         return Readiness::Waiting(reason, None);
     }
+    if let Some(question) = question(draft, service, newer) {
+        return Readiness::Blocked(format!(
+            "{question}. To update all the same: bramble app update {}",
+            service.spec.name
+        ));
+    }
     let backoff = Backoff::new(policy.interval.unsigned_abs().min(FIRST_RETRY), LAST_RETRY);
     let retry_at = postponed.and_then(|last| {
         let pause = SignedDuration::try_from(backoff.nth(last.attempts.saturating_sub(1))).ok()?;
@@ -118,6 +124,19 @@ fn of_confirmed(
         Ok(()) => Readiness::Due(newer.digest.clone()),
         Err(reason) => Readiness::Waiting(reason, None),
     }
+}
+
+/// The review's question about the update, which only a user can answer.
+fn question(draft: &Draft<'_>, service: &Service, newer: &NewerImage) -> Option<String> {
+    let (tag, _) = tag_and_digest(service.spec.image())?;
+    let image = format!("{tag}@{}", newer.digest);
+    let new_volumes = record::check(draft, service)?
+        .new_volumes
+        .clone()
+        .unwrap_or_default();
+    let found =
+        crate::review::question_of_update(draft.stored_view(), draft.reports, service, image, new_volumes);
+    found.map(|question| question.text)
 }
 
 fn in_words(time: Timestamp) -> String {

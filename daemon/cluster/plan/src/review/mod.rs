@@ -1,0 +1,249 @@
+//! The review of a change of an app: its state before and after, and who asks by which way, give a list of [`Consequence`]s.
+//!
+//! ```text
+//! data       other data, abandoned data, second writers      existing_data: what the app had, also if it was removed
+//! images     a new image on old data
+//! secrets    a new password on old data
+//! exposure   more people, or less proof
+//! access     more of the board, or of the cluster's secrets   board_access: what a spec asks for; mark: what boards enforce
+//! ```
+//! `controlapi` applies it to the transactions of requests, and the planner to automatic updates.
+
+mod access;
+mod board_access;
+mod data;
+mod existing_data;
+mod exposure;
+mod images;
+mod mark;
+mod secrets;
+
+pub use access::secret_refusal;
+pub use mark::{mark, mark_stored};
+
+use crate::Reports;
+use management::{Consequence, ConsequenceKind, DeploymentRemark, Verdict};
+use model::{AccessRole, Service, Timestamp};
+use rand::Rng;
+use spec::{DataPlaces, ReservedVolume};
+use state::{Transaction, View};
+use std::collections::BTreeMap;
+
+/// The places at which services have written, by the services' names.
+pub type Places = BTreeMap<String, DataPlaces>;
+
+/// Who asks for a change, and how. The default has the lowest role, so a caller that says nothing gains nothing.
+#[derive(Clone, Debug, Default)]
+pub struct Origin {
+    /// The user's role.
+    pub role: AccessRole,
+    /// The way by which the change comes.
+    pub way: Way,
+    /// The volumes that the boards have listed for this request, as their reports lag behind. Absent if the boards were not asked.
+    pub listed_volumes: Option<BTreeMap<String, Option<ReservedVolume>>>,
+}
+
+impl Origin {
+    /// An administrator, or the cluster itself.
+    pub fn admin(way: Way) -> Self {
+        Self {
+            role: AccessRole::Admin,
+            way,
+            listed_volumes: None,
+        }
+    }
+}
+
+/// A way by which an app changes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Way {
+    /// Docker's routes, which change one service or container, and can't ask.
+    #[default]
+    Docker,
+    /// A version of an app.
+    Deployment(Provenance),
+    /// An automatic update, with the paths that only the new image declares as volumes.
+    Automatic(Vec<String>),
+    /// A step of an operation. Its specs derive from specs that have passed the review.
+    Cluster,
+}
+
+/// Where the file of a deployment comes from.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Provenance {
+    /// True if the file is a stored version's. A user's own file only inherits variables and volumes from the current version.
+    pub is_stored: bool,
+    /// True of a ready app, whose passwords are generated.
+    pub is_ready_app: bool,
+    /// A version that has a part in the specs and is not known to be an administrator's, as a phrase that names the author.
+    pub foreign_version: Option<String>,
+}
+
+/// A change of one app.
+pub struct Proposal<'a> {
+    /// The app's name.
+    pub app: &'a str,
+    /// The store without the change.
+    pub before: &'a View,
+    /// The store with the change, under a later index.
+    pub after: &'a View,
+    /// The nodes' reports.
+    pub reports: &'a Reports,
+    /// Who asks, and how.
+    pub origin: &'a Origin,
+    /// The places that the app's current version records. They stand in for removed services.
+    pub recorded: &'a Places,
+    /// True if the user wants no backup before new images.
+    pub skips_backup: bool,
+}
+
+/// The result of a review.
+#[derive(Clone, Debug, Default)]
+pub struct Review {
+    /// The consequences.
+    pub consequences: Vec<Consequence>,
+    /// True if the change has to run as an update.
+    pub is_update: bool,
+    /// All new access, whatever its verdict, for clients of earlier releases.
+    pub new_access: Vec<DeploymentRemark>,
+}
+
+/// A service or container that a change writes.
+struct Written<'a> {
+    /// Its earlier state, which may have been in another app.
+    old: Option<&'a Service>,
+    new: &'a Service,
+}
+
+/// Reviews a change of an app.
+pub fn review(change: &Proposal<'_>, now: Timestamp, rng: &mut impl Rng) -> Review {
+    let mut review = change.apply_rules();
+    images::add_protection(change, &mut review, now, rng);
+    review
+}
+
+/// The first question that an automatic update of a service to this image would raise.
+pub(crate) fn question_of_update(
+    view: &View,
+    reports: &Reports,
+    service: &Service,
+    image: String,
+    new_volumes: Vec<String>,
+) -> Option<Consequence> {
+    let mut updated = Service::clone(view.service(&service.id)?);
+    updated.spec.task_template.container_spec.as_mut()?.image = Some(image);
+    let after = view
+        .apply(view.index() + 1, Transaction::new().update(updated))
+        .ok()?;
+    let change = Proposal {
+        app: service.app(),
+        before: view,
+        after: &after,
+        reports,
+        origin: &Origin::admin(Way::Automatic(new_volumes)),
+        recorded: &Places::new(),
+        skips_backup: false,
+    };
+    let all = change.apply_rules().consequences;
+    all.into_iter().find(|one| one.verdict >= Verdict::Question)
+}
+
+impl<'a> Proposal<'a> {
+    fn apply_rules(&self) -> Review {
+        let written = self.written();
+        let is_stored = self
+            .provenance()
+            .is_some_and(|file| file.is_stored || file.foreign_version.is_some());
+        let mut exposed =
+            exposure::consequences(self.before, self.after, self.app, self.origin.role, is_stored);
+        for one in exposed.iter_mut().filter(|one| one.verdict == Verdict::Question) {
+            one.text.push_str(&self.author_note());
+        }
+        let mut review = Review {
+            consequences: data::consequences(self, &written),
+            ..Review::default()
+        };
+        images::add(self, &written, &mut review);
+        review
+            .consequences
+            .extend(written.iter().flat_map(|one| secrets::consequences(self, one)));
+        review.consequences.extend(exposed);
+        for one in &written {
+            access::add(self, one, &mut review);
+        }
+        review
+    }
+
+    fn written(&self) -> Vec<Written<'a>> {
+        let mut all = Vec::new();
+        for new in self.after.members_of(self.app) {
+            let same = self.before.service(&new.id);
+            if same.is_none_or(|old| old.meta.version != new.meta.version) {
+                // A deployment replaces a service whose mode changes.
+                let old = same.or_else(|| self.before.service_named(&new.spec.name));
+                let old = old.map(|old| &**old).or_else(|| self.recreated_by(new));
+                all.push(Written { old, new });
+            }
+        }
+        all.sort_by(|a, b| a.new.spec.name.cmp(&b.new.spec.name));
+        all
+    }
+
+    /// Compose creates a container under a temporary name, before it removes the container that had this place in the project.
+    fn recreated_by(&self, new: &Service) -> Option<&'a Service> {
+        let place = place_in_project(new)?;
+        self.before
+            .members_of(self.app)
+            .find(|old| place_in_project(old) == Some(place))
+    }
+
+    fn provenance(&self) -> Option<&'a Provenance> {
+        match &self.origin.way {
+            Way::Deployment(provenance) => Some(provenance),
+            Way::Docker | Way::Automatic(_) | Way::Cluster => None,
+        }
+    }
+
+    /// The end of a question that names the author of a foreign version; else empty.
+    fn author_note(&self) -> String {
+        let version = self.provenance().and_then(|file| file.foreign_version.as_ref());
+        version
+            .map(|version| format!(". This deployment builds on {version}"))
+            .unwrap_or_default()
+    }
+}
+
+/// The Compose service and the number of a container; none for a container of `docker run` or `docker compose run`.
+fn place_in_project(member: &Service) -> Option<(&String, &String)> {
+    member.standalone.as_ref()?;
+    let labels = member
+        .spec
+        .task_template
+        .container_spec
+        .as_ref()?
+        .labels
+        .as_ref()?;
+    let label = |name: &str| labels.get(&format!("com.docker.compose.{name}"));
+    let is_one_off = label("oneoff").is_some_and(|value| value == "True");
+    label("service")
+        .zip(label("container-number"))
+        .filter(|_| !is_one_off)
+}
+
+impl Written<'_> {
+    fn consequence(
+        &self,
+        kind: ConsequenceKind,
+        verdict: Verdict,
+        subject: &str,
+        text: String,
+    ) -> Consequence {
+        Consequence {
+            kind,
+            verdict,
+            service: Some(self.new.spec.name.clone()),
+            subject: subject.to_owned(),
+            text,
+        }
+    }
+}
