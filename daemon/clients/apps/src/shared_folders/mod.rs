@@ -299,7 +299,7 @@ impl<'a> Sharing<'a> {
     fn mount_home(&mut self, index: usize, translated: &Mount, folder: &SharedFolder, home: &SharedFolder) {
         let (at, part) = (target(translated), home.path_to(folder).unwrap_or_default());
         let current = self.current(index, at);
-        // The review compares only the volumes' names.
+        // The review leaves the subpaths of shared folders to this translation.
         if current.is_some_and(|old| {
             is_of(old, &home.volume) && subpath(old) != part && old.read_only != Some(true)
         }) {

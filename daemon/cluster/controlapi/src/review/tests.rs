@@ -51,6 +51,7 @@ fn service(name: &str, settings: &str) -> ServiceSpec {
             }
             "release" => container["Image"] = json!(image(name, value)),
             "env" => container["Env"] = json!([value]),
+            "subpath" => container["Mounts"][0]["VolumeOptions"] = json!({ "Subpath": value }),
             "mount" => {
                 let mounts: Vec<_> = value
                     .split(',')
@@ -346,6 +347,7 @@ fn compose_is_warned_and_a_look_at_a_volume_is_not() {
     shop.submit(of_project("name=first")).unwrap();
     for (change, expected) in [
         ("", None),
+        ("subpath=old", Some((OtherData, Question))),
         ("mount=empty:/pages", Some((OtherData, Question))),
         ("mount=pages:/pages,shop_db:/db", Some((SecondWriter, Caution))),
         ("release=2", Some((NewImage, Caution))),
@@ -364,7 +366,7 @@ fn compose_is_warned_and_a_look_at_a_volume_is_not() {
 #[test]
 fn an_automatic_update_stops_at_a_new_volume_without_a_name() {
     let mut shop = Shop::new();
-    let follows = db("bramble.update=auto bramble.update.backup=none bramble.update.min_age=0s");
+    let follows = db("bramble.update=auto bramble.update.backup=none");
     shop.submit(shop.update(Admin, follows, SpecSource::Given))
         .unwrap();
     for (path, is_blocked) in [("/db/", false), ("/db/18", true)] {

@@ -1,12 +1,13 @@
 //! Whether each program keeps its files, and has them to itself. The rules on single specs are in `spec`, for clients of an earlier leader.
 
-use super::existing_data::{data_of, is_plain_volume, is_shared_folder};
+use super::existing_data::{data_of, is_plain_volume, mounts};
 use super::{Places, Proposal, Way, Written, place_in_project};
 use management::ConsequenceKind::{AbandonedData, OtherData, SecondWriter};
 use management::{Consequence, Verdict};
-use model::{RestartName, Service, ServiceSpec, UpdateOrder, first_names};
+use model::{Mount, RestartName, Service, ServiceSpec, UpdateOrder, first_names};
 use spec::SHARED_VOLUMES_LABEL;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 pub(super) fn consequences(change: &Proposal<'_>, written: &[Written<'_>]) -> Vec<Consequence> {
     let before = places_before(change, written);
@@ -26,6 +27,7 @@ pub(super) fn consequences(change: &Proposal<'_>, written: &[Written<'_>]) -> Ve
                 all.push(one.consequence(OtherData, Verdict::Question, &other.target, other.to_string()));
             }
         }
+        all.extend(other_subpaths(change, one));
         all.extend(unnamed_volume(change, one));
         let replicas = spec::new_writers(one.old.map(|old| &old.spec), new);
         all.extend(replicas.map(|text| one.consequence(SecondWriter, Verdict::Question, "replicas", text)));
@@ -96,20 +98,45 @@ fn abandoned(change: &Proposal<'_>, sources: BTreeSet<&String>) -> Vec<Consequen
     unused.copied().map(consequence).collect()
 }
 
+/// The target and the source of a mount, and the folder of the source that is mounted.
+fn mounted_part(mount: &Mount) -> Option<((&str, &str), &Path)> {
+    let subpath = mount
+        .volume_options
+        .as_ref()
+        .and_then(|options| options.subpath.as_deref());
+    Some((
+        (mount.target.as_deref()?, mount.source.as_deref()?),
+        Path::new(subpath.unwrap_or_default()),
+    ))
+}
+
+/// The paths that get another folder of the same volume. The translation of a file chooses the subpaths of shared folders, and asks itself.
+fn other_subpaths(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Consequence> {
+    let writable = one
+        .old
+        .into_iter()
+        .flat_map(mounts)
+        .filter(|mount| mount.read_only != Some(true));
+    let before: BTreeMap<(&str, &str), &Path> = writable.filter_map(mounted_part).collect();
+    let mut all = Vec::new();
+    for ((target, volume), part) in mounts(one.new).filter_map(mounted_part) {
+        let is_other = before.get(&(target, volume)).is_some_and(|old| *old != part);
+        if is_other && (change.provenance().is_none() || !change.is_shared_folder(volume)) {
+            let text = format!(
+                "the program no longer finds its files at {target}: it gets another folder of the volume {volume}"
+            );
+            all.push(one.consequence(OtherData, Verdict::Question, target, text));
+        }
+    }
+    all
+}
+
 /// A program with data that gets an anonymous volume has moved its files there, or has its old files hidden by that volume.
 fn unnamed_volume(change: &Proposal<'_>, one: &Written<'_>) -> Option<Consequence> {
     let Way::Automatic(declared) = &change.origin.way else {
         return None;
     };
-    let mounts = one
-        .new
-        .spec
-        .task_template
-        .container_spec
-        .as_ref()?
-        .mounts
-        .as_ref()?;
-    let targets = mounts.iter().filter_map(|mount| mount.target.as_deref());
+    let targets = mounts(one.new).filter_map(|mount| mount.target.as_deref());
     let targets: Vec<&str> = targets.map(|target| target.trim_end_matches('/')).collect();
     let path = declared
         .iter()
@@ -178,7 +205,7 @@ fn writers_of_other_apps(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Conseq
     let mut all = Vec::new();
     for volume in data_of(one.new)
         .difference(&had)
-        .filter(|source| is_plain_volume(source) && !is_shared_folder(source))
+        .filter(|source| is_plain_volume(source) && !change.is_shared_folder(source))
     {
         let other = change.after.users_of_volume(volume).find(|other| {
             other.app() != change.app

@@ -2,13 +2,18 @@
 
 use super::{Proposal, Written};
 use management::AppImage;
-use model::{Contents, LocalCopy, Service, VolumeUser};
+use model::{Contents, FOLDER_LABEL, LocalCopy, Mount, Service, VolumeUser};
 use spec::LabelOptions;
 use std::collections::BTreeSet;
 
 /// False of a folder, and of a template.
 pub(super) fn is_plain_volume(source: &str) -> bool {
     !source.starts_with('/') && !source.contains("{{")
+}
+
+pub(super) fn mounts(service: &Service) -> impl Iterator<Item = &Mount> {
+    let container = service.spec.task_template.container_spec.iter();
+    container.flat_map(|container| container.mounts.iter().flatten())
 }
 
 /// The volumes and folders that a service writes to, unless they are caches.
@@ -91,7 +96,7 @@ impl<'a> Proposal<'a> {
         let users = self.copies(source).iter().flat_map(|copy| &copy.users);
         let is_removed = |name: &str| {
             self.before.service_named(name).is_none()
-                && (!is_shared_folder(source) || self.after.service_named(name).is_some())
+                && (!self.is_shared_folder(source) || self.after.service_named(name).is_some())
         };
         let recorded = self.recorded.values().flat_map(|places| places.values());
         let remembered = self.remembered_images().iter().flat_map(|image| &image.data);
@@ -109,9 +114,19 @@ impl<'a> Proposal<'a> {
             writers.find(|writer| self.after.service(&writer.id).is_none())
         })
     }
-}
 
-/// True of a folder of a board, and of the volume that stands in for such a folder in all apps.
-pub(super) fn is_shared_folder(source: &str) -> bool {
-    source.starts_with('/') || source.starts_with("folder_")
+    /// True of a folder of a board, and of a volume that stands in for a folder outside a project. Earlier releases gave those no label.
+    pub(super) fn is_shared_folder(&self, source: &str) -> bool {
+        let has_label = |mount: &Mount| {
+            let labels = mount
+                .volume_options
+                .as_ref()
+                .and_then(|options| options.labels.as_ref());
+            mount.source.as_deref() == Some(source)
+                && labels.is_some_and(|labels| labels.contains_key(FOLDER_LABEL))
+        };
+        source.starts_with('/')
+            || source.starts_with("folder_")
+            || self.after.users_of_volume(source).flat_map(mounts).any(has_label)
+    }
 }

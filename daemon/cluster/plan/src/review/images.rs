@@ -1,6 +1,6 @@
 //! A new image on old data. A service without data counts too, as a web app or a job migrates the database beside it.
 
-use super::existing_data::{data_of, is_shared_folder};
+use super::existing_data::data_of;
 use super::{Proposal, Review, Written};
 use management::{ConsequenceKind, Verdict};
 use model::{BackupPlace, Reference, Service, Timestamp, first_names};
@@ -192,7 +192,7 @@ fn is_new_to_app(change: &Proposal<'_>, new: &Service, image: &Reference) -> boo
 /// The images that write to a volume or folder, or else those that have written to it.
 fn images_of(change: &Proposal<'_>, source: &str) -> Vec<Reference> {
     let mut writers = change.writers(source);
-    writers.retain(|writer| writer.app() == change.app || !is_shared_folder(source));
+    writers.retain(|writer| writer.app() == change.app || !change.is_shared_folder(source));
     let is_idle = writers.iter().all(|writer| writer.standalone.is_some());
     let remembered = change.remembered_images().iter();
     let remembered = remembered.filter(|kept| is_idle && kept.data.iter().any(|data| data == source));
