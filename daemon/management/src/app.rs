@@ -1,7 +1,8 @@
 //! Apps: the services or containers that an owner handles as one, with their volumes.
 //!
 //! An app's members are found by [`model::Service::app`]. The store has an [`App`] for each app with a version, and for any other app while its
-//! [`AppSpec`] is not the default, or it has had a rehearsal, an unfinished restore or a backup of an anonymous volume.
+//! [`AppSpec`] is not the default, or it has had a rehearsal, an unfinished restore or a backup of an anonymous volume. A forgotten app
+//! keeps its object as long as its data.
 
 use model::{BackupPlace, Labels, Meta, MountPoint, NodeId, ServiceId, VolumeBackup};
 use serde::{Deserialize, Serialize};
@@ -31,7 +32,7 @@ pub struct App {
     pub meta: Meta,
     /// The owner's wishes.
     pub spec: AppSpec,
-    /// Its newest version, whose source is in a config.
+    /// Its newest version that no update holds or has undone. The source is in a config.
     pub deployed: Option<AppVersion>,
     /// The host name that its services' constraints ask for. It is kept when the services are removed, as their volumes are.
     pub board: Option<String>,
@@ -46,7 +47,7 @@ pub struct App {
     /// The images that its data belongs to, with their digests. They are kept when the services are removed, as the volumes are.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub images: Vec<AppImage>,
-    /// The outcomes of its stored versions. A version that is still starting has none, nor has a replaced version of an earlier release.
+    /// The outcomes of its stored versions. A version has none until it has run or failed, nor has a replaced version of an earlier release.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outcomes: Vec<VersionOutcome>,
 }
@@ -211,6 +212,8 @@ pub struct AppStatus {
     /// The object; a default one if the store has none.
     #[serde(flatten)]
     pub app: App,
+    /// Its newest update that has not ended.
+    pub update: Option<model::OperationId>,
     /// Its services.
     pub services: Vec<ServiceId>,
     /// The number of its services' tasks that run, including those that are stopping.

@@ -87,6 +87,14 @@ impl Operation {
 
     /// Removes what only administrators may see: every role may list operations.
     pub fn redact(&mut self) {
+        if let Some(change) = self
+            .status
+            .app
+            .as_mut()
+            .and_then(|progress| progress.change.as_mut())
+        {
+            change.services.clear();
+        }
         if let OperationSpec::UpdateSystem(spec) = &mut self.spec {
             spec.bundle.redact();
         }
@@ -112,13 +120,34 @@ impl Operation {
         self.status.parts.as_ref()?.current.as_ref()
     }
 
+    /// The change that a running update guards.
+    pub fn change(&self) -> Option<&AppChange> {
+        let change = self.status.app.as_ref()?.change.as_ref();
+        change.filter(|_| self.status.state == OperationState::Running)
+    }
+
+    /// The same while the change is held.
+    pub fn held_change(&self) -> Option<&AppChange> {
+        self.change().filter(|change| change.is_held)
+    }
+
+    /// True of an update that guards a change, or has guarded one.
+    pub fn is_of_change(&self) -> bool {
+        self.status
+            .app
+            .as_ref()
+            .is_some_and(|progress| progress.change.is_some())
+    }
+
     /// The services that an update changes, or the service whose failed update is restored.
     pub fn updated_services(&self) -> impl Iterator<Item = &ServiceId> {
         let others = self.status.app.iter().flat_map(|progress| &progress.others);
+        let changed = self.change().into_iter().flat_map(|change| &change.services);
         self.spec
             .updated_service()
             .into_iter()
             .chain(others.map(|other| &other.service))
+            .chain(changed.map(|member| &member.id))
     }
 
     /// True until the operation has ended, and again while a board that has returned cleans up.

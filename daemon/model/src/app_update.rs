@@ -124,7 +124,7 @@ pub struct AppPostponement {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppFailure {
-    /// The digest that failed.
+    /// The digest that failed, or the name of an image without a digest.
     pub digest: String,
     /// The start of the rollback.
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
@@ -180,8 +180,11 @@ pub fn tag_and_digest(image: &str) -> Option<(&str, &str)> {
     Reference::lenient(name).tag.map(|_| (name, digest))
 }
 
-/// The first 12 digits of a digest or a snapshot's id.
+/// The first 12 digits of a digest or a snapshot's id. The name of an image without a digest stays whole.
 pub fn short_digest(digest: &str) -> &str {
     let digits = digest.strip_prefix("sha256:").unwrap_or(digest);
-    digits.get(..12).unwrap_or(digits)
+    digits
+        .get(..12)
+        .filter(|_| !digits.contains([':', '/']))
+        .unwrap_or(digits)
 }

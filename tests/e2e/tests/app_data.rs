@@ -158,10 +158,8 @@ fn a_rollback_brings_the_image_back(project: &Project<'_>) -> Result<()> {
     }
     project.app("rollback notes").ok()?;
     contains(&project.inside(SERVICE, "echo $RELEASE")?, "1")?;
-    contains(
-        &bramble(project.board, &["app", "update", APP]).fails()?,
-        "no service of notes follows its tag",
-    )?;
+    // No registry has an imported image.
+    bramble(project.board, &["app", "update", APP]).fails()?;
     remove(project, "--forget")
 }
 

@@ -71,6 +71,9 @@ pub enum Command {
         /// The app, or one service.
         #[arg(value_parser = name, value_name = "APP")]
         service: String,
+        /// Give the app's data to the new images without a backup.
+        #[arg(long)]
+        no_backup: bool,
     },
     /// Replace an app's volumes with their backups from before its failed update.
     #[command(after_help = EXAMPLES)]
@@ -118,7 +121,9 @@ pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> any
             }
             check_all(api_client, all).await?;
         }
-        Command::Update { service } => Box::pin(update_app(api_client, &service)).await?,
+        Command::Update { service, no_backup } => {
+            Box::pin(update_app(api_client, &service, no_backup)).await?
+        }
         Command::Restore { service, yes } => {
             for service in services_of(api_client, &service, Wanted::LastFailure).await? {
                 Box::pin(restore(api_client, &service, yes)).await?;
@@ -137,7 +142,7 @@ pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> any
 /// The services of an app that a command is for.
 #[derive(Clone, Copy, PartialEq)]
 enum Wanted {
-    /// Those that follow their tags.
+    /// Those that follow their tags; in an app without such services, all that have a tag to check.
     Followers,
     /// Those whose update has failed.
     Failures,
@@ -159,10 +164,21 @@ async fn services_of(api_client: &ApiClient, name: &str, wanted: Wanted) -> anyh
     found.retain(|status| members.iter().any(|member| member.id == status.id));
     if wanted == Wanted::Followers {
         found.retain(|status| status.mode != AppUpdateMode::Off);
-        ensure!(
-            !found.is_empty(),
-            "no service of {name} follows its tag: add the label bramble.update: notify to its file"
-        );
+        if found.is_empty() {
+            let specs = members.iter().map(|member| &member.spec);
+            let specs = specs.filter(|spec| {
+                !spec.is_job()
+                    && spec.replicas() != Some(0)
+                    && !spec.labels.contains_key(model::UPDATE_LABEL)
+                    && tag_and_digest(spec.image()).is_some()
+            });
+            let names: Vec<String> = specs.map(|spec| spec.name.clone()).collect();
+            ensure!(
+                !names.is_empty(),
+                "{name} has no image to check: its services are jobs, have no replicas, have bramble.update=off, or lack a tag or a digest"
+            );
+            return Ok(names);
+        }
     } else {
         found.retain(|status| status.updates.failure.is_some());
         ensure!(
@@ -209,7 +225,7 @@ async fn check_all(api_client: &ApiClient, mut services: Vec<String>) -> anyhow:
 }
 
 /// The first operation takes all services that have a newer image. A leader of an earlier release updates one service at a time.
-async fn update_app(api_client: &ApiClient, name: &str) -> anyhow::Result<()> {
+async fn update_app(api_client: &ApiClient, name: &str, skips_backup: bool) -> anyhow::Result<()> {
     let services = services_of(api_client, name, Wanted::Followers).await?;
     for checked in join_all(services.iter().map(|service| check(api_client, service))).await {
         let checked = checked?;
@@ -219,7 +235,7 @@ async fn update_app(api_client: &ApiClient, name: &str) -> anyhow::Result<()> {
     }
     let mut has_updated = false;
     for service in &services {
-        has_updated |= Box::pin(update(api_client, service, services != [name])).await?;
+        has_updated |= Box::pin(update(api_client, service, services != [name], skips_backup)).await?;
     }
     if !has_updated {
         println!("{name} is up to date");
@@ -228,7 +244,12 @@ async fn update_app(api_client: &ApiClient, name: &str) -> anyhow::Result<()> {
 }
 
 /// Returns false if the service has no newer image.
-async fn update(api_client: &ApiClient, service: &str, is_of_whole_app: bool) -> anyhow::Result<bool> {
+async fn update(
+    api_client: &ApiClient,
+    service: &str,
+    is_of_whole_app: bool,
+    skips_backup: bool,
+) -> anyhow::Result<bool> {
     let app: ImageUpdateStatus = api_client.call(api::image_update(service)).await?;
     let ended = match (&app.operation, app.updates.newer, app.reason) {
         (Some(id), ..) => follow_to_success(api_client, id).await?,
@@ -237,6 +258,7 @@ async fn update(api_client: &ApiClient, service: &str, is_of_whole_app: bool) ->
                 service: app.id,
                 digest: newer.digest,
                 is_of_whole_app,
+                skips_backup,
             });
             match carry_out(api_client, &spec).await {
                 // The check may have started an automatic update.

@@ -198,6 +198,11 @@ impl ClusterView {
         plan::image_updates(&self.view, &self.reports, self.now, &mut self.rng())
     }
 
+    /// The same for any one service.
+    pub fn image_update(&self, service: &model::Service) -> ImageUpdateStatus {
+        plan::image_update(&self.view, &self.reports, service, self.now, &mut self.rng())
+    }
+
     /// The conditions of the whole cluster.
     pub fn conditions(&self) -> Vec<Condition> {
         conditions::all(self, &mut self.rng())

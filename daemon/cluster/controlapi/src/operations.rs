@@ -8,7 +8,7 @@ use plan::Reports;
 use rand::Rng;
 use state::{Transaction, View};
 
-/// Operations that may be under way at the same time.
+/// Operations that may be under way at the same time, beside the updates that guard users' changes.
 const MAX_RUNNING: usize = 32;
 /// Volumes of one operation.
 const MAX_VOLUMES: usize = 256;
@@ -47,7 +47,7 @@ pub fn create(
     }
     if view
         .operations()
-        .filter(|one| !one.status.state.has_ended())
+        .filter(|one| !one.status.state.has_ended() && !one.is_of_change())
         .count()
         >= MAX_RUNNING
     {

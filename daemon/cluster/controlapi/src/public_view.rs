@@ -140,6 +140,11 @@ impl PublicView {
         self.0.image_updates()
     }
 
+    /// The same for any one service.
+    pub fn image_update(&self, service: &Service) -> ImageUpdateStatus {
+        self.0.image_update(service)
+    }
+
     /// Decides on a request without committing it.
     ///
     /// # Errors

@@ -97,7 +97,7 @@ pub(crate) fn pin_service(draft: &mut Draft<'_>, id: &ServiceId, pins: &[String]
 
 fn edit_placement(draft: &mut Draft<'_>, id: &ServiceId, change: &dyn Fn(&mut Option<Placement>)) {
     let edits = draft.edits();
-    draft.edit_service(id, |service| {
+    draft.edit_all_specs(id, &|service| {
         for spec in service.previous_spec.iter_mut().chain([&mut service.spec]) {
             change(&mut spec.task_template.placement);
         }

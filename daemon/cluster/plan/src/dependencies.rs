@@ -161,7 +161,8 @@ fn runs_since(draft: &Draft<'_>, service: &Service) -> Option<Timestamp> {
     running.map(|task| task.status.timestamp).min()
 }
 
-fn done_since(draft: &Draft<'_>, service: &Service) -> Option<Timestamp> {
+/// The end of a job's last iteration, if that is done.
+pub(crate) fn done_since(draft: &Draft<'_>, service: &Service) -> Option<Timestamp> {
     let tasks = draft.tasks_of(&service.id);
     let complete = tasks.filter(|task| task.status.state == TaskState::Complete);
     let last = complete.map(|task| task.status.timestamp).max();

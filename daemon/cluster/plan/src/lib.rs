@@ -10,7 +10,7 @@
 //! ```text
 //! local volumes  which boards have the data of which programs
 //! operations     the next step of each; moves for volumes whose service has to leave its board; updates of apps; backups and rehearsals
-//! apps           an object for each app that has a version
+//! apps           an object for each app that has a version, with its images and outcomes
 //! allocator      ports for services that publish some; subnets, VXLAN numbers and addresses in networks
 //! lost nodes     tasks whose board will never report again are orphaned
 //! orchestrator   as many tasks as the service wants, none without a service:
@@ -58,8 +58,9 @@ pub use draft::{
 };
 pub use local_volumes::{DataWait, data_waits};
 pub use operations::{
-    RecoveryInput, RecoveryWay, RehearsalCopy, RestoringBoard, check_operation, complete_recovery,
-    equal_operation, image_updates, place_volumes, prepare_recovery, rehearsal_copy, volumes_saved_by,
+    GuardOptions, Protection, RecoveryInput, RecoveryWay, RehearsalCopy, RestoringBoard, check_operation,
+    complete_recovery, equal_operation, guard_change, image_update, image_updates, join_updates,
+    place_volumes, prepare_recovery, protection, rehearsal_copy, volumes_saved_by,
 };
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;

@@ -1,5 +1,7 @@
 //! Apps that update themselves, with the test in the parts of the registry and the backup repository.
 
+mod changes;
+
 use crate::simulated::{SECOND, SimulatedCluster, disks, spec, volumes};
 use bramble_plan::{StepReport, image_updates};
 use controlapi::ClusterView;
@@ -16,6 +18,7 @@ struct Site {
     /// The digit of the digest that the tag has.
     tag: char,
     is_repository_down: bool,
+    is_repository_hung: bool,
     /// The steps on the repository so far.
     steps: Vec<String>,
 }
@@ -31,6 +34,15 @@ fn image(digit: char) -> String {
 impl Site {
     /// Three boards at 08:00 UTC, without backups. The service `app` has the image 1, and is watched for a minute.
     fn new(words: &[&str]) -> Self {
+        let mut site = Self::empty();
+        if words.contains(&"mount=replicated") {
+            volumes::create(&mut site.simulated, "replicated", &[]);
+        }
+        site.create("app", words);
+        site
+    }
+
+    fn empty() -> Self {
         let mut simulated = SimulatedCluster::new(3, 1);
         let mut cluster = (**simulated.view.cluster().unwrap()).clone();
         let labels = cluster.spec.labels.get_or_insert_default();
@@ -39,17 +51,13 @@ impl Site {
             TrustedWorkers::All.to_string(),
         );
         simulated.commit(Transaction::new().update(cluster));
-        if words.contains(&"mount=replicated") {
-            volumes::create(&mut simulated, "replicated", &[]);
-        }
-        let mut site = Self {
+        Self {
             simulated,
             tag: '1',
             is_repository_down: false,
             steps: Vec::new(),
-        };
-        site.create("app", words);
-        site
+            is_repository_hung: false,
+        }
     }
 
     fn create(&mut self, name: &str, words: &[&str]) {
@@ -107,6 +115,9 @@ impl Site {
         else {
             return;
         };
+        if self.is_repository_hung {
+            return;
+        }
         let mut output = StepOutput::default();
         let mut save = |node: &NodeId, Save { volumes, .. }: &Save| {
             self.steps.push(format!("save {} on {node}", volumes.join(" ")));
@@ -219,6 +230,7 @@ impl Site {
             service: "app".into(),
             digest: digest(self.tag),
             is_of_whole_app: false,
+            skips_backup: false,
         };
         disks::start(&mut self.simulated, &OperationSpec::UpdateApp(spec))
     }

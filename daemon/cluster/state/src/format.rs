@@ -85,6 +85,7 @@ fn format_of_operation(operation: &Operation) -> Format {
         operation.spec,
         OperationSpec::RemoveApp(_) | OperationSpec::PutBack(_)
     ) || operation.status.has_staged()
+        || operation.is_of_change()
         || operation
             .status
             .remaining

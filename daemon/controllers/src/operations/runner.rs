@@ -110,19 +110,18 @@ fn detaches_backups(node: &Node) -> bool {
     node.protocol() >= Protocol::V4 && !node.description.is_on_trial()
 }
 
-/// The registry login of the service whose update pulls an image. The board has the login already, as it runs the service.
+/// The registry login of the service whose update pulls an image. The board runs the service, or has its data.
 fn login_for(manager: &Manager, operation: &OperationId, step: &Step) -> Option<Hidden<String>> {
     let view = manager.store().view();
     let Action::Pull(images) = &step.action else {
         return None;
     };
-    let (tagged, _) = model::tag_and_digest(images.first()?)?;
+    let tagged = images.first()?.split('@').next();
     let services = view
         .operation(operation)?
         .updated_services()
         .filter_map(|id| view.service(id));
-    let mut own = services
-        .filter(|service| model::tag_and_digest(service.spec.image()).is_some_and(|(own, _)| own == tagged));
+    let mut own = services.filter(|service| service.spec.image().split('@').next() == tagged);
     own.find_map(|service| view.login_of(service))
 }
 

@@ -1,13 +1,14 @@
 //! The update of an app's images, and the restore of its data.
 
 use model::{
-    AppSnapshot, AppUpdateMode, AppUpdates, ImageCheck, NodeId, OperationId, ServiceId, Timestamp, Version,
+    AppSnapshot, AppUpdateMode, AppUpdates, ImageCheck, NodeId, OperationId, Service, ServiceId, Timestamp,
+    Version,
 };
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeSet;
 
-/// The update of a service to another digest of its tag.
+/// The update of a service to another digest of its tag, or the update that guards an [`AppChange`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
@@ -19,6 +20,9 @@ pub struct UpdateApp {
     /// True if the app's other services get their newer images too. An automatic update takes those that are due.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_of_whole_app: bool,
+    /// True if nothing is to be saved first.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub skips_backup: bool,
 }
 
 /// The return of an app to the data of a chosen backup, or from before a failed update.
@@ -71,6 +75,98 @@ pub struct AppProgress {
     /// Of a restore: the snapshots that have taken their volumes' places.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub replaced: Vec<AppSnapshot>,
+    /// Of an update that guards a user's change.
+    pub change: Option<AppChange>,
+}
+
+/// A change of an app's services that is in the store already, and that an update can hold back and undo.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppChange {
+    /// The app.
+    pub app: String,
+    /// The numbers of the versions that the change has deployed.
+    pub versions: Vec<u32>,
+    /// True until the images are pulled and the data is saved. The app runs with its previous specs meanwhile.
+    pub is_held: bool,
+    /// True if the app's previous change had not run yet, and so is no way back.
+    pub extends_earlier: bool,
+    /// Its services, until the operation ends. In no API answer, as they have registry logins.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(test, schemars(skip))]
+    pub services: Vec<ChangedService>,
+    /// The app's images before the change.
+    pub earlier_images: Vec<crate::AppImage>,
+    /// The images that boards were asked to pull.
+    pub pulled: BTreeSet<(String, NodeId)>,
+    /// Set by a later change of the app.
+    pub ending: Option<ChangeEnding>,
+    /// The cause of the rollback.
+    pub error: Option<String>,
+}
+
+/// The way in which a later change ends an [`AppChange`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum ChangeEnding {
+    /// The change has run, and the later change builds on it.
+    Accepted,
+    /// The later change has taken over the way back.
+    Replaced,
+    /// The app has its previous images again.
+    TakenBack,
+}
+
+/// A service that an [`AppChange`] adds, changes or removes.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct ChangedService {
+    /// Its id.
+    #[serde(rename = "ID")]
+    pub id: ServiceId,
+    /// The service before the change; none if the change adds it.
+    pub previous: Option<Box<Service>>,
+    /// True if the change removes it. Any other service that is gone was removed on purpose, and stays gone.
+    pub is_removed: bool,
+}
+
+impl ChangedService {
+    /// Makes this service the way back.
+    pub fn keep(&mut self, service: Option<&Service>) {
+        self.previous = service.map(|service| {
+            Box::new(Service {
+                previous_spec: None,
+                previous_registry_auth: None,
+                ..service.clone()
+            })
+        });
+    }
+}
+
+impl AppChange {
+    /// One of its services.
+    pub fn member(&self, id: &ServiceId) -> Option<&ChangedService> {
+        self.services.iter().find(|member| member.id == *id)
+    }
+
+    /// Adds a service. A service that the change has already keeps its way back.
+    pub fn include(&mut self, id: &ServiceId, previous: Option<&Service>) -> &mut ChangedService {
+        let known = self.services.iter().position(|member| member.id == *id);
+        let at = known.unwrap_or(self.services.len());
+        if known.is_none() {
+            let mut member = ChangedService {
+                id: id.clone(),
+                ..ChangedService::default()
+            };
+            member.keep(previous);
+            self.services.push(member);
+        }
+        &mut self.services[at]
+    }
 }
 
 /// One service's share in an update.
@@ -128,7 +224,7 @@ impl AppProgress {
     }
 }
 
-/// A service with the label, or with a failed update.
+/// The state of a service's image and its updates.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

@@ -75,9 +75,15 @@ impl UpdatePolicy {
         if let Some(Err(problem)) = self.window.as_deref().map(UpdateWindow::parse) {
             return Some(("update.window", problem));
         }
+        // These two apply to every update, also to that of a user's change.
+        let without_polls = Self {
+            healthy_time: self.healthy_time,
+            backup: self.backup,
+            ..Self::default()
+        };
         let problem = match spec.labels.contains_key(UPDATE_LABEL) {
             true if spec.is_job() => super::NO_UPDATES,
-            false if *self != Self::default() => {
+            false if *self != without_polls => {
                 "missing: set it to auto, notify or off, or remove its settings"
             }
             _ => return None,
@@ -223,6 +229,7 @@ mod tests {
             assert!(check(&[("", "auto"), label]).is_err(), "{label:?}");
         }
         assert!(check(&[(".min_age", "3d")]).is_err());
+        assert!(check(&[(".backup", "none"), (".healthy_time", "1m")]).is_ok());
         let options = check(&[("", "off"), (".min_age", "3d")]).unwrap();
         assert_eq!(options.update.min_age, SignedDuration::from_hours(72));
     }

@@ -43,6 +43,7 @@ pub(super) async fn on_update(context: &Context, id: &str, form: &Fields) -> Res
             service,
             digest,
             is_of_whole_app: true,
+            skips_backup: false,
         }),
         "restore" => {
             let app: ImageUpdateStatus = engine.call(api::image_update(id)).await?;

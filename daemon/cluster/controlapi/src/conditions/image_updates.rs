@@ -1,4 +1,4 @@
-//! Conditions of apps that update themselves.
+//! Conditions of apps' updates.
 
 use crate::ClusterView;
 use management::{ImageUpdateState, ImageUpdateStatus};
@@ -36,7 +36,7 @@ fn failed(app: &ImageUpdateStatus) -> Option<Condition> {
             time.strftime("%Y-%m-%d %H:%M UTC")
         ),
         None => format!(
-            "that image is not tried again. To clear this warning, run \"bramble app dismiss {name}\""
+            "that image is not tried again automatically. To clear this warning, run \"bramble app dismiss {name}\""
         ),
     };
     let condition = Condition::new(ConditionKind::AppUpdateFailed, message);
@@ -47,7 +47,7 @@ fn blocked(app: &ImageUpdateStatus) -> Option<Condition> {
     if let Some(reason) = app
         .reason
         .as_ref()
-        .filter(|_| app.state == ImageUpdateState::Blocked)
+        .filter(|_| app.state == ImageUpdateState::Blocked && app.mode != AppUpdateMode::Off)
     {
         let message = format!("it can't be updated: {reason}");
         return Some(Condition::new(ConditionKind::AppUpdateBlocked, message));
@@ -87,7 +87,7 @@ fn available(app: &ImageUpdateStatus) -> Option<Condition> {
         .updates
         .newer
         .as_ref()
-        .filter(|_| app.state == ImageUpdateState::Available)?;
+        .filter(|_| app.state == ImageUpdateState::Available && app.mode != AppUpdateMode::Off)?;
     let message = format!("{} has a newer image, {}", tag(app), short_digest(&newer.digest));
     let condition = Condition::new(ConditionKind::AppUpdateAvailable, message).since(newer.since);
     Some(condition.advise(format!("install it with \"bramble app update {}\"", app.name)))

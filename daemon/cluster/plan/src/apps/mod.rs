@@ -3,8 +3,11 @@
 pub(crate) mod anonymous;
 pub(crate) mod data;
 mod entrances;
+pub(crate) mod health;
+pub(crate) mod images;
 pub(crate) mod left_out;
 pub(crate) mod moment;
+pub(crate) mod outcomes;
 mod status;
 
 pub use entrances::entrances;
@@ -38,8 +41,15 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     if names.is_empty() || draft.manager_before(Format::Apps).is_some() {
         return;
     }
+    let configs = draft.stored_versions();
     for name in names {
-        let app = current(draft, &name, versions.remove(&name), &draft.members_of(&name));
+        let mut members = draft.members_of(&name);
+        let mut app = current(draft, &name, versions.remove(&name), &members);
+        members.retain(|member| member.standalone.is_none());
+        app.images = images::current(draft, &app, &members);
+        let own = configs.iter().filter(|(app, ..)| *app == name);
+        let own: BTreeMap<_, _> = own.map(|(_, version, meta)| (version.number, *meta)).collect();
+        outcomes::apply(draft, &mut app, &own, &members);
         draft.set_app(app);
     }
 }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// The fewest managers whose quorum survives the loss of one.
 const SAFE_MANAGERS: usize = 3;
 
-/// The apps whose names are wanted, by name. An app that was removed is listed while its versions are kept.
+/// The apps whose names are wanted, by name. An app that was removed is listed while its versions or its images are kept.
 pub fn app_statuses(
     view: &View,
     reports: &Reports,
@@ -27,7 +27,8 @@ pub fn app_statuses(
     let draft = Draft::new(view, reports, now, rng);
     let mut versions = draft.newest_versions();
     let mut members = super::all(&draft);
-    for name in versions.keys() {
+    let with_images = draft.apps().filter(|app| !app.images.is_empty());
+    for name in versions.keys().chain(with_images.map(|app| &app.name)) {
         members.entry(name.clone()).or_default();
     }
     let wanted = members.iter().filter(|(name, _)| is_wanted(name));
@@ -83,6 +84,7 @@ pub(crate) fn status(
         anonymous_volumes: super::anonymous::statuses(draft, &app, members),
         left_out: super::left_out::phrases(draft, &app, members, &data),
         app,
+        update: crate::operations::update_of_app(draft, name),
         services: services.iter().map(|service| service.id.clone()).collect(),
         running_tasks: tasks
             .filter(|task| task.status.state == TaskState::Running && !draft.is_stopped(task))

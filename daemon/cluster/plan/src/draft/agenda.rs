@@ -13,7 +13,7 @@ pub enum Subject {
     All,
     /// The subnets of networks.
     Networks,
-    /// Volumes, operations, and the slots of all tasks that mount something.
+    /// Volumes, operations, apps, and the slots of all tasks that mount something.
     Volumes,
     /// The objects of apps.
     Apps,

@@ -57,7 +57,13 @@ pub struct PlanCache {
 
 impl PlanCache {
     /// Takes in what has happened since the last plan. That plan's changes count only as far as the store has them.
-    pub(super) fn catch_up(&mut self, view: &View, reports: &Reports, now: Timestamp) {
+    pub(super) fn catch_up(
+        &mut self,
+        view: &View,
+        services: &Table<Service>,
+        reports: &Reports,
+        now: Timestamp,
+    ) {
         // The clock was set back: timers, and the times of statuses, may be wrong.
         if now < self.now {
             *self = Self::default();
@@ -93,10 +99,10 @@ impl PlanCache {
         let reported = changed(node_reports, &reports.nodes).map(|(id, ..)| id.clone());
         let stored = changed(Node::table(&old_view), Node::table(view)).map(|(id, ..)| id.clone());
         self.catch_up_nodes(stored, reported.collect());
-        for (id, _, new) in changed(&self.services.clone(), Service::table(view)) {
+        for (id, _, new) in changed(&self.services.clone(), services) {
             self.put_service(id, new.cloned());
         }
-        self.services = Service::table(view).clone();
+        self.services = services.clone();
         self.catch_up_apps(&old_view);
         let reported = changed(statuses, &reports.tasks).map(|(id, ..)| id);
         let stored = changed(Task::table(&old_view), Task::table(view)).map(|(id, ..)| id);

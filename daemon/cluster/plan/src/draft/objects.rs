@@ -8,6 +8,7 @@ mod data;
 mod due;
 mod edits;
 mod finish;
+mod holds;
 mod settings;
 mod tasks;
 
@@ -23,7 +24,7 @@ use model::{
 };
 use rand::Rng;
 use spec::LabelOptions;
-use state::View;
+use state::{Kind as _, Table, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -37,6 +38,8 @@ pub struct Draft<'a> {
     rng: &'a mut dyn Rng,
     /// The objects.
     cache: PlanCache,
+    /// The store's services. The cache has those that the rules see ([`holds`]).
+    committed: Table<Service>,
     /// The secrets of backups whose labels were changed.
     backup_secrets: BTreeMap<model::BackupPlace, model::Secret>,
     /// Made in this plan, by service.
@@ -69,7 +72,9 @@ pub enum HostState {
 impl<'a> Draft<'a> {
     /// A draft of the store's moment, in which everything is due.
     pub fn new(view: &'a View, reports: &'a Reports, now: Timestamp, rng: &'a mut dyn Rng) -> Self {
-        Self::resume(PlanCache::default(), view, reports, now, rng)
+        let mut cache = PlanCache::default();
+        cache.catch_up(view, Service::table(view), reports, now);
+        Self::with_cache(cache, view, reports, now, rng)
     }
 
     /// The store without this plan's changes.
@@ -77,7 +82,7 @@ impl<'a> Draft<'a> {
         self.view
     }
 
-    /// A draft of the store's moment, in which only that is due which has changed since the cache's last plan.
+    /// The draft of a plan, in which only that is due which has changed since the cache's last plan.
     pub fn resume(
         mut cache: PlanCache,
         view: &'a View,
@@ -85,13 +90,24 @@ impl<'a> Draft<'a> {
         now: Timestamp,
         rng: &'a mut dyn Rng,
     ) -> Self {
-        cache.catch_up(view, reports, now);
+        cache.catch_up(view, &holds::running_services(view), reports, now);
+        Self::with_cache(cache, view, reports, now, rng)
+    }
+
+    fn with_cache(
+        cache: PlanCache,
+        view: &'a View,
+        reports: &'a Reports,
+        now: Timestamp,
+        rng: &'a mut dyn Rng,
+    ) -> Self {
         Self {
             now,
             reports,
             view,
             rng,
             cache,
+            committed: Service::table(view).clone(),
             backup_secrets: BTreeMap::new(),
             new_tasks: BTreeMap::new(),
             all_new_tasks: 0,

@@ -35,7 +35,10 @@ pub use disaster_recovery::{
 };
 pub(crate) use opening::opens;
 pub use rehearsals::{RehearsalCopy, rehearsal_copy};
-pub use updates::image_updates;
+pub(crate) use updates::update_of_app;
+pub use updates::{
+    GuardOptions, Protection, guard_change, image_update, image_updates, join_updates, protection,
+};
 
 use crate::draft::{Draft, Subject};
 use crate::{Reason, Reports};
@@ -192,6 +195,8 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     backups::data_disk::follow(draft);
     let is_open = |operation: &&Arc<Operation>| !is_history(operation);
     for old in draft.operations().filter(is_open).cloned().collect::<Vec<_>>() {
+        // The rule of an earlier operation may have edited this one.
+        let old = draft.operation(&old.id).cloned().unwrap_or(old);
         // Steps wait for all kinds of things.
         draft.retry(Subject::Volumes);
         stops::mark_tasks(draft, &old);

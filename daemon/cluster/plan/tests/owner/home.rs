@@ -404,6 +404,7 @@ impl Home {
             service: "shop_web".into(),
             digest: digest(self.releases["web"]),
             is_of_whole_app: true,
+            skips_backup: false,
         })
     }
 

@@ -218,6 +218,9 @@ pub fn placed(simulated: &SimulatedCluster, next: &View, task: &str, board: &str
     let Some(service) = next.services().find(|service| service.spec.name == name) else {
         return;
     };
+    let mut held = next.operations().filter_map(|operation| operation.held_change());
+    let previous = held.find_map(|change| change.member(&service.id)?.previous.as_deref());
+    let service = previous.unwrap_or(service.as_ref());
     for need in LabelOptions::checked(&service.spec.labels).depends_on {
         let found = simulated.view.services().find(|other| other.spec.called(&need));
         let found = found.unwrap_or_else(|| panic!("{task} is placed without {need}"));

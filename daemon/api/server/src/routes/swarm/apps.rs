@@ -40,9 +40,15 @@ pub(crate) fn routes() -> Router<ApiState> {
 /// `?name=` leaves out all other apps.
 async fn list(State(state): State<ApiState>, query: Query) -> Result<JsonList<AppStatus>, HttpError> {
     let (view, wanted) = (state.backend.view().await?, query.text("name"));
-    Ok(JsonList(
-        view.apps(&|name| wanted.is_none_or(|wanted| wanted == name)),
-    ))
+    let mut all = view.apps(&|name| wanted.is_none_or(|wanted| wanted == name));
+    // Only a deployment asks for a forgotten app, to find the images of its data.
+    all.retain(|one| {
+        wanted.is_some()
+            || one.app.deployed.is_some()
+            || !one.services.is_empty()
+            || !one.containers.is_empty()
+    });
+    Ok(JsonList(all))
 }
 
 async fn change(

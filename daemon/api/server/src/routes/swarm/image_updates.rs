@@ -1,4 +1,4 @@
-//! `/bramble/apps`: services that update themselves, for `bramble app` and the web page. Docker has no such routes.
+//! `/bramble/apps`: the newer images of services, for `bramble app` and the web page. Docker has no such routes.
 //!
 //! Updates and restores are operations: [`management::UpdateApp`] and [`management::RestoreApp`].
 
@@ -12,7 +12,6 @@ use axum::{Json, Router};
 use controlapi::Request;
 use httpd::{HttpError, JsonList};
 use management::ImageUpdateStatus;
-use model::AppUpdateMode;
 
 /// The routes; only the leader answers them.
 pub(crate) fn routes() -> Router<ApiState> {
@@ -26,14 +25,7 @@ pub(crate) fn routes() -> Router<ApiState> {
 async fn find(state: &ApiState, wanted: &str) -> Result<ImageUpdateStatus, Error> {
     let view = state.backend.view().await?;
     let service = services::one(&view, wanted)?;
-    let found = view.image_updates().into_iter().find(|app| app.id == service.id);
-    found.ok_or_else(|| not_followed(&service.spec.name))
-}
-
-fn not_followed(name: &str) -> Error {
-    Error::Conflict(format!(
-        "service {name} does not follow its tag: run docker service update --label-add bramble.update=notify {name}"
-    ))
+    Ok(view.image_update(&service))
 }
 
 async fn list(State(state): State<ApiState>) -> Result<JsonList<ImageUpdateStatus>, HttpError> {
@@ -53,9 +45,6 @@ async fn check(
     Path(id): Path<String>,
 ) -> Result<Json<ImageUpdateStatus>, HttpError> {
     let app = find(&state, &id).await?;
-    if app.mode == AppUpdateMode::Off {
-        return Err(not_followed(&app.name).into());
-    }
     state.backend.check_image(&app.id).await?;
     Ok(Json(find(&state, app.id.as_str()).await?))
 }

@@ -3,11 +3,11 @@
 //! | change of | makes due |
 //! |---|---|
 //! | a task | its slot; if its load changed, its node's addresses; the volumes if it has mounts |
-//! | a service | all its slots; the volumes if it has mounts, follows its tag, or its app has rehearsals or saved anonymous volumes; apps if its app or placement changed |
+//! | a service | all its slots; the volumes if it has mounts, follows its tag, or its app has rehearsals or saved anonymous volumes; apps if its app has an object |
 //! | an app, a config | apps; the slots of an app that stops or starts; the volumes if it has an unfinished restore, rehearsals or saved anonymous volumes |
 //! | a node or its report | the slots of its tasks, and its slot in each global service; networks, volumes, apps, rebalancing |
 //! | a network | networks; everything if it is the routing mesh's, or is renumbered |
-//! | a volume, an operation, a secret, a report on volumes, a registry's answer | volumes |
+//! | a volume, an operation, a secret, a report on volumes, a registry's answer | volumes, and with them apps |
 //! | the cluster, the leader | everything |
 //!
 //! A rule that reads anything else has to call `Draft::retry`. The simulated tests compare plans with those of an empty cache.
@@ -103,13 +103,13 @@ impl PlanCache {
         };
         for (service, is_added) in both(&old, &new) {
             self.addresses.count_service(service, is_added);
-            let app = self.apps.get(service.app());
-            if has_mounts(&service.spec.task_template) || app.is_some_and(|app| has_backup_records(app)) {
+            let has_records = self.apps.get(service.app()).map(|app| has_backup_records(app));
+            if has_mounts(&service.spec.task_template) || has_records == Some(true) {
                 self.mark(Subject::Volumes);
             }
-        }
-        if old.as_deref().map(app_and_placement) != new.as_deref().map(app_and_placement) {
-            self.mark(Subject::Apps);
+            if has_records.is_some() {
+                self.mark(Subject::Apps);
+            }
         }
         // Local volumes name their users, also those that have dropped the mount.
         if new.is_none() && !self.local_volumes.is_empty() {
@@ -220,6 +220,7 @@ impl PlanCache {
                 .mounting
                 .values()
                 .map(|task| Subject::of(task))
+                .chain([Subject::Apps])
                 .collect(),
             Subject::Rebalancing => {
                 let asking = self
@@ -264,10 +265,6 @@ pub(super) fn traits(node: &Node) -> (&NodeSpec, &NodeDescription, &Membership, 
 /// True of an app whose records depend on its members' specs.
 fn has_backup_records(app: &App) -> bool {
     app.rehearsals.is_some() || !app.anonymous_backups.is_empty()
-}
-
-fn app_and_placement(service: &Service) -> (&str, &Option<model::Placement>) {
-    (service.app(), &service.spec.task_template.placement)
 }
 
 /// True if a change leaves a task on its node, with the same reservations and addresses. Most changes are steps of its start.

@@ -7,7 +7,7 @@ use model::{Meta, Service};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-impl Draft<'_> {
+impl<'a> Draft<'a> {
     /// The apps that have an object.
     pub fn apps(&self) -> impl Iterator<Item = &Arc<App>> {
         self.cache.apps.values()
@@ -37,20 +37,34 @@ impl Draft<'_> {
         service.standalone.is_none() && app.is_some_and(|app| app.spec.is_stopped)
     }
 
-    /// The newest version of each app, by the configs that store them.
+    /// All stored versions, each with its app, and the version and time of its config.
+    pub fn stored_versions(&self) -> Vec<(&'a str, AppVersion, &'a Meta)> {
+        let all = self.view.configs().filter_map(|config| {
+            let (app, version) = AppVersion::of_config(config.spec.labels.as_ref()?)?;
+            Some((app, version, &config.meta))
+        });
+        all.collect()
+    }
+
+    /// The version that each app runs: the newest that is neither undone nor held, or else the newest.
     pub fn newest_versions(&self) -> BTreeMap<String, AppVersion> {
-        let mut newest: BTreeMap<String, AppVersion> = BTreeMap::new();
-        let labels = self
-            .view
-            .configs()
-            .filter_map(|config| config.spec.labels.as_ref());
-        for (app, version) in labels.filter_map(AppVersion::of_config) {
-            let known = newest.entry(app.to_owned()).or_default();
-            if version > *known {
-                *known = version;
+        let mut newest: BTreeMap<&str, (bool, AppVersion)> = BTreeMap::new();
+        let held: Vec<_> = self.held_changes().collect();
+        for (app, version, _) in self.stored_versions() {
+            let mut outcomes = self.cache.apps.get(app).into_iter().flat_map(|app| &app.outcomes);
+            let is_in_effect = !outcomes.any(|one| one.is_undone && one.number == version.number)
+                && !held
+                    .iter()
+                    .any(|change| change.app == app && change.versions.contains(&version.number));
+            let (known, candidate) = (newest.entry(app).or_default(), (is_in_effect, version));
+            if candidate > *known {
+                *known = candidate;
             }
         }
         newest
+            .into_iter()
+            .map(|(app, (_, version))| (app.to_owned(), version))
+            .collect()
     }
 
     /// Creates or changes an app's object. An app with nothing to remember has none.
@@ -61,6 +75,8 @@ impl Draft<'_> {
             app.deployed.is_some()
                 || app.spec != AppSpec::default()
                 || app.rehearsals.is_some()
+                || !app.images.is_empty()
+                || !app.outcomes.is_empty()
                 || !app.anonymous_backups.is_empty()
                 || app.unfinished_restore.is_some()
         });

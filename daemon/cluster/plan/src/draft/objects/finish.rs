@@ -31,9 +31,10 @@ impl Draft<'_> {
         (plan, self.cache)
     }
 
-    fn finish_services(&self, changes: &mut Transaction) {
+    fn finish_services(&mut self, changes: &mut Transaction) {
+        let services = self.finish_holds();
         let (mut removed, mut created) = (Transaction::new(), Transaction::new());
-        for (_, old, new) in changed(Service::table(self.view), &self.cache.services) {
+        for (_, old, new) in changed(Service::table(self.view), &services) {
             match (old, new.map(|new| (**new).clone())) {
                 (Some(_), Some(mut new)) => {
                     new.meta.updated_at = self.now;

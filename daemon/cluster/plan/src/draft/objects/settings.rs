@@ -9,7 +9,13 @@ use state::Transaction;
 impl Draft<'_> {
     /// True if the service's image is pulled with a login.
     pub fn has_login(&self, service: &model::Service) -> bool {
+        // Boards get the login of the stored spec, which must not reach the registry of the previous image.
+        let stored = self
+            .view
+            .service(&service.id)
+            .map(|stored| stored.spec.registry());
         self.view.login_of(service).is_some()
+            && (stored == Some(service.spec.registry()) || !self.is_held(&service.id))
     }
 
     /// The secret of a place, if the place is set up.

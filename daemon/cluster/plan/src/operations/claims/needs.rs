@@ -37,6 +37,13 @@ pub(super) fn locks(draft: &Draft<'_>, operation: &Operation) -> Vec<Claim> {
     if status.state.has_ended() {
         return volume_locks(spec.volumes());
     }
+    // A user's change waits for no other app, and its watch keeps no command waiting.
+    if operation.is_of_change() {
+        let app = operation
+            .held_change()
+            .map(|change| Resource::App(change.app.clone()).exclusive());
+        return app.into_iter().chain([Resource::Cluster.shared()]).collect();
+    }
     let mut locks = locks_of_spec(draft, spec);
     locks.extend(match (spec, status.phase) {
         (OperationSpec::Backup(_), _) if operation.is_automatic => Some(Resource::Schedule.exclusive()),

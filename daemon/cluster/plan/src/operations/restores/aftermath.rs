@@ -13,7 +13,7 @@ pub(in crate::operations) fn mount(draft: &mut Draft<'_>, point: &MountPoint, vo
         return;
     };
     let is_there = |mount: &Mount| mount.target.as_deref() == Some(point.target.as_str());
-    draft.edit_service(&service.id, |service| {
+    draft.edit_all_specs(&service.id, &|service| {
         let container = service.spec.task_template.container_spec.get_or_insert_default();
         let mounts = container.mounts.get_or_insert_default();
         // The owner has mounted something else there since.

@@ -1,10 +1,15 @@
 //! The data that a new image could damage, and that therefore needs a backup before an update.
 
 use crate::draft::Draft;
+use crate::new_task;
 use crate::operations::backups;
-use model::{Contents, LocalCopy, Mount, NodeId, Service, ServiceId, Task, first_names};
-use spec::UpdateBackup;
+use model::{Contents, LocalCopy, Mount, NodeId, Service, ServiceId, Task, TaskState, first_names};
+use spec::{LabelOptions, UpdateBackup};
 use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Slots of a service without tasks whose volumes are looked for.
+const MAX_SLOTS: u64 = 64;
 
 /// Volumes by name, each with a board whose copy the service writes to.
 pub(super) type Copies = BTreeSet<(String, NodeId)>;
@@ -57,6 +62,120 @@ pub(super) fn to_save(draft: &Draft<'_>, service: &Service) -> Result<Copies, St
     check_saveable(draft, &copies).map(|()| copies)
 }
 
+/// The existing data of an app whose services change.
+#[derive(Default)]
+pub(super) struct ChangedData {
+    pub copies: Copies,
+    /// What backups can't save, as phrases.
+    pub unsaved: BTreeSet<String>,
+    /// What labels exempt, as phrases.
+    pub waived: BTreeSet<String>,
+}
+
+/// The data that an app's running or wanted services write to. It follows from specs, as the app may be stopped or removed. The wanted
+/// labels count, so that a change can bring its own consent.
+pub(super) fn of_change(draft: &Draft<'_>, running: &[Arc<Service>], wanted: &[Arc<Service>]) -> ChangedData {
+    let options = |service: &Service| LabelOptions::checked(&service.spec.labels);
+    let has_new_image = |new: &Service| {
+        !running
+            .iter()
+            .any(|old| old.id == new.id && old.spec.image() == new.spec.image())
+    };
+    let updated = wanted.iter().filter(|service| has_new_image(service));
+    let policies: Vec<UpdateBackup> = updated.map(|service| options(service).update.backup).collect();
+    let is_waived = !policies.is_empty() && policies.iter().all(|policy| *policy == UpdateBackup::Nothing);
+    let mut found = ChangedData::default();
+    for service in running.iter().chain(wanted) {
+        let newest = wanted.iter().find(|one| one.id == service.id).unwrap_or(service);
+        let own = options(newest);
+        if own.volume_affinity == Some(false) && !has_new_image(newest) {
+            continue;
+        }
+        let policy = if is_waived {
+            UpdateBackup::Nothing
+        } else {
+            own.update.backup
+        };
+        let mut task = new_task::sample(draft, service);
+        for slot in 1..=service.spec.replicas().unwrap_or(1).max(MAX_SLOTS) {
+            task.slot = Some(slot);
+            let is_due = |mount: &&Mount| {
+                slot == 1
+                    || mount
+                        .source
+                        .as_ref()
+                        .is_some_and(|source| source.contains(".Task.Slot"))
+            };
+            let mounts = crate::apps::anonymous::mounts(service).filter(is_due);
+            for data in mounts.filter_map(|mount| data(draft, &task, mount)) {
+                found.add(draft, service, data, policy);
+            }
+        }
+    }
+    found
+}
+
+impl ChangedData {
+    fn add(&mut self, draft: &Draft<'_>, service: &Service, data: Data, policy: UpdateBackup) {
+        let name = match data {
+            Data::Volume(name) => name,
+            Data::Unsaved(phrase) if policy == UpdateBackup::All => return self.unsaved.extend([phrase]),
+            Data::Unsaved(phrase) => return self.waived.extend([phrase]),
+        };
+        for node in boards_with_files(draft, service, &name) {
+            let (copy, phrase) = (Copies::from([(name.clone(), node)]), format!("the volume {name}"));
+            if policy == UpdateBackup::Nothing {
+                self.waived.insert(phrase);
+            } else if check_saveable(draft, &copy).is_ok() {
+                self.copies.extend(copy);
+            } else {
+                self.unsaved.insert(phrase);
+            }
+        }
+    }
+}
+
+/// The boards on which a service finds files in a volume.
+fn boards_with_files(draft: &Draft<'_>, service: &Service, name: &str) -> Vec<NodeId> {
+    if let Some(volume) = draft.volume_named(name) {
+        return Vec::from_iter(home(draft, name).filter(|_| !volume.is_new));
+    }
+    let Some(volume) = draft.local_volume(name) else {
+        return Vec::new();
+    };
+    let is_own = |copy: &&LocalCopy| {
+        let mut users = copy.users.iter();
+        service.spec.is_global() || users.any(|user| user.service() == Some(service.spec.name.as_str()))
+    };
+    let mut own: Vec<&LocalCopy> = volume
+        .copies
+        .iter()
+        .filter(|copy| copy.has_data())
+        .filter(is_own)
+        .collect();
+    if own.is_empty() {
+        own.extend(volume.primary());
+    }
+    own.retain(|copy| {
+        copy.contents == Contents::Files
+            && draft.node(&copy.node).is_some()
+            && was_created(draft, name, &copy.node)
+    });
+    own.iter().map(|copy| copy.node.clone()).collect()
+}
+
+/// A copy counts as written from its task's placement on, but a task whose image is missing never creates the volume.
+fn was_created(draft: &Draft<'_>, name: &str, node: &NodeId) -> bool {
+    let inventory = draft.reports.inventories.get(node);
+    inventory.is_none_or(|inventory| !inventory.is_complete || inventory.volumes.contains_key(name))
+        || draft.tasks_on(node).any(|task| {
+            let state = task.status.state;
+            (TaskState::Ready..=TaskState::Failed).contains(&state)
+                && state != TaskState::Shutdown
+                && spec::data_mounts(task).any(|mount| mount.name == name)
+        })
+}
+
 /// The other services of a service's stack, as a web app migrates the data of its database. Services whose volumes need no backup, or are
 /// only caches, are left out.
 fn rest_of_app(draft: &Draft<'_>, service: &Service) -> Vec<ServiceId> {
@@ -69,7 +188,7 @@ fn rest_of_app(draft: &Draft<'_>, service: &Service) -> Vec<ServiceId> {
 }
 
 /// The board that has a volume's files, for a task that waits out a backoff and so has no board yet.
-fn home(draft: &Draft<'_>, name: &str) -> Option<NodeId> {
+pub(super) fn home(draft: &Draft<'_>, name: &str) -> Option<NodeId> {
     match draft.volume_named(name) {
         Some(volume) => volume
             .writer
@@ -125,7 +244,7 @@ fn without_tasks(draft: &Draft<'_>, service: &Service, used: &Copies) -> Copies 
 }
 
 fn check_saveable(draft: &Draft<'_>, copies: &Copies) -> Result<(), String> {
-    let waive = "To update without a backup, add the label bramble.update.backup=none";
+    let waive = "To update without a backup, add the label bramble.update.backup=none, or run bramble app update with --no-backup";
     if !copies.is_empty() && draft.backup_secret(model::BackupPlace::First).is_none() {
         return Err(format!(
             "no backups are set up to save {} first: run bramble backup init. {waive}",

@@ -1,10 +1,11 @@
-//! Apps that update themselves: services with the label `bramble.update`.
+//! Updates of apps: to the newer image of a tag, or to the specs of a user's change ([`change`]).
 //!
 //! ```text
 //!  a registry's answer ── record: news are stored ── readiness: may an update begin? ── update: the operation
 //!                                                                 data: what to save ──┘
 //! ```
 
+mod change;
 mod data;
 mod readiness;
 mod record;
@@ -12,6 +13,7 @@ mod saving;
 pub(super) mod update;
 mod watch;
 
+pub use change::{GuardOptions, Protection, guard_change, join_updates, protection};
 pub(super) use record::failure;
 
 use super::claims::{Claim, Resource};
@@ -21,7 +23,7 @@ use crate::draft::time::after;
 use crate::draft::{Draft, Subject};
 use jiff::SignedDuration;
 use management::{ImageUpdateState, ImageUpdateStatus, Operation, OperationSpec, Phase, UpdateApp};
-use model::{ReplicatedVolume, Service, ServiceId, Timestamp, UPDATE_LABEL};
+use model::{OperationId, ReplicatedVolume, Service, ServiceId, Timestamp, UPDATE_LABEL};
 use rand::Rng;
 use readiness::Readiness;
 use state::View;
@@ -42,6 +44,7 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
                     service: service.id.clone(),
                     digest,
                     is_of_whole_app: true,
+                    skips_backup: false,
                 };
                 let (title, spec) = (update::title(&service, &spec), OperationSpec::UpdateApp(spec));
                 super::begin_automatic(draft, spec, title, "started because the tag has a newer image");
@@ -71,6 +74,42 @@ pub fn image_updates(
     services.sort_by(|a, b| a.spec.name.cmp(&b.spec.name));
     let draft = Draft::new(view, reports, now, rng);
     services.iter().map(|service| status(&draft, service)).collect()
+}
+
+/// The same for any one service.
+pub fn image_update(
+    view: &View,
+    reports: &Reports,
+    service: &Service,
+    now: Timestamp,
+    rng: &mut impl Rng,
+) -> ImageUpdateStatus {
+    status(&Draft::new(view, reports, now, rng), service)
+}
+
+/// An app's newest update that has not ended.
+pub(crate) fn update_of_app(draft: &Draft<'_>, app: &str) -> Option<OperationId> {
+    let is_own = |operation: &&Arc<Operation>| {
+        let change = operation
+            .status
+            .app
+            .as_ref()
+            .and_then(|progress| progress.change.as_ref());
+        match (&operation.spec, change) {
+            (_, Some(change)) => change.app == app,
+            (OperationSpec::UpdateApp(spec), None) => {
+                draft.service(&spec.service).is_some_and(|one| one.app() == app)
+            }
+            _ => false,
+        }
+    };
+    let open = draft.operations().filter(|one| !one.status.state.has_ended());
+    Some(
+        open.filter(is_own)
+            .max_by_key(|one| one.meta.created_at)?
+            .id
+            .clone(),
+    )
 }
 
 fn status(draft: &Draft<'_>, service: &Service) -> ImageUpdateStatus {
@@ -111,6 +150,9 @@ pub(super) fn registry_lock(service: &Service) -> Claim {
 
 /// The volumes that an update saves.
 pub(super) fn saved_volumes(draft: &Draft<'_>, operation: &Operation) -> Vec<String> {
+    if let Some(held) = operation.held_change() {
+        return data::names(&change::to_save(draft, operation, held));
+    }
     let services = operation.updated_services().filter_map(|id| draft.service(id));
     let copies = services.flat_map(|service| data::to_save(draft, service).unwrap_or_default());
     data::names(&copies.collect())
@@ -119,18 +161,13 @@ pub(super) fn saved_volumes(draft: &Draft<'_>, operation: &Operation) -> Vec<Str
 /// True if an update or restore needs a replicated volume open: a service that is held or keeps failing may have no task that opens it.
 pub(super) fn needs_open(draft: &Draft<'_>, operation: &Operation, volume: &ReplicatedVolume) -> bool {
     let name = &volume.spec.name;
-    let updated = operation.spec.updated_service().and_then(|id| draft.service(id));
-    let is_mounted = |service: &Arc<Service>| {
-        let members = draft.members_of(service.app());
-        members
-            .iter()
-            .any(|member| member.spec.task_template.mounts_volume(name))
-    };
+    let is_saving =
+        matches!(operation.spec, OperationSpec::UpdateApp(_)) && operation.status.phase == Phase::Saving;
     let is_restored =
         matches!(&operation.spec, OperationSpec::RestoreApp(spec) if spec.volumes.contains(name));
     is_restored && operation.status.phase != Phase::Pending
         || stops::held_volumes(operation).contains(name)
-        || operation.status.phase == Phase::Saving && updated.is_some_and(is_mounted)
+        || is_saving && saved_volumes(draft, operation).contains(name)
 }
 
 /// The other services of a service's app.

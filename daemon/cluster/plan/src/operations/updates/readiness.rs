@@ -1,6 +1,6 @@
 //! Whether a service's automatic update may begin, and otherwise what it waits for.
 
-use super::{data, record};
+use super::{change, data, record};
 use crate::draft::Draft;
 use crate::draft::time::{after, wait};
 use crate::operations::check_managers;
@@ -40,6 +40,9 @@ pub(super) enum Readiness {
 pub(super) fn of(draft: &Draft<'_>, service: &Service, updates: &AppUpdates) -> Readiness {
     let readiness = regardless_of_others(draft, service, updates);
     let has_turn = || {
+        if let Some((operation, _)) = change::open_changes(draft, service.app()).next() {
+            return Err(format!("\"{}\" comes first", operation.title));
+        }
         let wanted = [
             Resource::App(service.app().to_owned()).exclusive(),
             super::registry_lock(service),
@@ -62,8 +65,7 @@ pub(super) fn regardless_of_others(draft: &Draft<'_>, service: &Service, updates
         return Readiness::Busy;
     }
     let possible = match policy.mode {
-        AppUpdateMode::Off => return Readiness::Unknown,
-        AppUpdateMode::Notify => check_pinned(service),
+        AppUpdateMode::Off | AppUpdateMode::Notify => check_pinned(service),
         AppUpdateMode::Auto => check_pinned(service).and_then(|()| data::to_save(draft, service).map(drop)),
     };
     if let Err(reason) = possible {
@@ -84,7 +86,7 @@ pub(super) fn regardless_of_others(draft: &Draft<'_>, service: &Service, updates
         let reason = format!("the new image reaches its minimum age at {}", in_words(mature_at));
         return Readiness::Waiting(reason, Some(mature_at));
     }
-    if policy.mode == AppUpdateMode::Notify {
+    if policy.mode != AppUpdateMode::Auto {
         return Readiness::Available;
     }
     // The publisher may have withdrawn the image since.
@@ -149,10 +151,10 @@ pub(super) fn closed_until(policy: &UpdatePolicy, now: Timestamp) -> Option<Time
     window.map_or(Some(Timestamp::MAX), |window| window.closed_until(now))
 }
 
-/// The service's update or restore that has not ended.
+/// The service's restore, or its update to a newer digest, that has not ended.
 pub(super) fn operation_of<'d>(draft: &'d Draft<'_>, service: &ServiceId) -> Option<&'d Arc<Operation>> {
     let mut open = draft.operations().filter(|one| !one.status.state.has_ended());
-    open.find(|one| one.updated_services().any(|updated| updated == service))
+    open.find(|one| !one.is_of_change() && one.updated_services().any(|updated| updated == service))
 }
 
 /// Without a digest, a rollback would get the tag's new image again.
@@ -199,7 +201,7 @@ pub(super) fn check_steady(draft: &Draft<'_>, service: &Service) -> Result<(), S
     if !is_failing && running_since(draft, service).is_none() {
         return Err("not all of the service's tasks are running".to_owned());
     }
-    let volumes = data::names(&data::to_save(draft, service)?);
+    let volumes = data::names(&data::to_save(draft, service).unwrap_or_default());
     claims::check_volumes(draft, &volumes).map_err(Conflict::refusal)
 }
 

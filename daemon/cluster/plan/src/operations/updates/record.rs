@@ -55,6 +55,11 @@ pub(super) fn digest_of(image: &str) -> Option<&str> {
     tag_and_digest(image).map(|(_, digest)| digest)
 }
 
+/// An image's digest, or its name if it has none.
+pub(super) fn name_of(image: &str) -> &str {
+    image.split_once('@').map_or(image, |(_, digest)| digest)
+}
+
 pub(super) fn add_tried(updates: &mut AppUpdates, digest: &str) {
     if !updates.tried.iter().any(|tried| tried == digest) {
         updates.tried.insert(0, digest.to_owned());

@@ -8,7 +8,7 @@
 
 use super::data::{self, Copies};
 use super::readiness;
-use super::update::{Member, cancel, progress};
+use super::update::{Member, cancel, progress, skips_backup};
 use crate::draft::Draft;
 use crate::operations::claims::{self, Resource};
 use crate::operations::{Failure, Next, Outcome, add_note, backups, opening, stops};
@@ -16,6 +16,7 @@ use crate::orchestrator::update::settings::start_limit;
 use jiff::SignedDuration;
 use management::{AppStop, Backup, Operation, Phase, SavedVolume};
 use model::{AppSnapshot, Service, short_digest};
+use std::sync::Arc;
 
 /// The longest stop of an app. The repository may hang.
 const MAX_STOP: SignedDuration = SignedDuration::from_mins(15);
@@ -30,16 +31,42 @@ pub(super) fn next(
     outcome: Option<Outcome>,
 ) -> Result<Option<Next>, Failure> {
     let mut copies = Copies::new();
-    for service in services(members) {
+    for service in services(members).filter(|_| !skips_backup(operation)) {
         copies.extend(data::to_save(draft, service)?);
     }
+    let is_outdated = |stop: &AppStop| {
+        services(members).any(|service| draft.is_app_stopped(service)) || stop.volumes != data::names(&copies)
+    };
+    if stops::of_update(operation).is_some_and(is_outdated) {
+        return Ok(Some(cancel(operation, "a user has changed the app meanwhile")));
+    }
+    if operation.status.phase == Phase::Queued {
+        return begin(draft, operation, members, !copies.is_empty());
+    }
+    if let Some(next) = await_pass(draft, operation, &copies, outcome)? {
+        return Ok(Some(next));
+    }
+    // The backup is repeated after the wait, so that a restore loses as little as possible.
+    if stops::of_update(operation).is_none()
+        && (has_missed_window(draft, operation, members)
+            || claims::check(draft, Some(&*operation), &[Resource::Disruption.shared()]).is_err()
+            || check_steady(draft, members).is_err())
+    {
+        return Ok(Some(Next::Phase(Phase::Queued, None)));
+    }
+    let updated: Vec<Arc<Service>> = members.iter().map(|member| member.service.clone()).collect();
+    after_pass(draft, operation, &copies, &updated, false)
+}
+
+/// The phases `stopping` and `saving`; none once a pass over all volumes has ended.
+pub(super) fn await_pass(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    copies: &Copies,
+    outcome: Option<Outcome>,
+) -> Result<Option<Next>, Failure> {
     let stop = stops::of_update(operation).cloned();
     if let Some(stop) = &stop {
-        if services(members).any(|service| draft.is_app_stopped(service))
-            || stop.volumes != data::names(&copies)
-        {
-            return Ok(Some(cancel(operation, "a user has changed the app meanwhile")));
-        }
         let deadline = draft.deadline(stop.since, MAX_STOP);
         let reason = || {
             check_quiet(draft, operation, stop)
@@ -49,14 +76,13 @@ pub(super) fn next(
         draft.wake(deadline.ok_or_else(|| Failure::timeout(reason()))?);
     }
     match (operation.status.phase, &stop) {
-        (Phase::Queued, _) => return begin(draft, operation, members, !copies.is_empty()),
         (Phase::Stopping, Some(stop)) if check_quiet(draft, operation, stop).is_err() => {
             return Ok(Some(Next::Wait));
         }
         (Phase::Stopping, _) => return Ok(Some(Next::Phase(Phase::Saving, None))),
         _ => {}
     }
-    if let (None, Err(reason)) = (&operation.status.backup, check_open(draft, &data::names(&copies))) {
+    if let (None, Err(reason)) = (&operation.status.backup, check_open(draft, &data::names(copies))) {
         draft.wake(
             draft
                 .deadline(operation.phase_start(), OPEN_TIMEOUT)
@@ -64,20 +90,20 @@ pub(super) fn next(
         );
         return Ok(Some(Next::Wait));
     }
-    if let Some(next) = save(draft, operation, &copies, outcome)? {
-        return Ok(Some(next));
-    }
-    // The backup is repeated after the wait, so that a restore loses as little as possible.
-    if stop.is_none()
-        && (has_missed_window(draft, operation, members)
-            || claims::check(draft, Some(operation), &[Resource::Disruption.shared()]).is_err()
-            || check_steady(draft, members).is_err())
-    {
-        return Ok(Some(Next::Phase(Phase::Queued, None)));
-    }
-    let volumes = data::names(&copies);
-    if stop.is_none() && volumes.len() > 1 {
-        match spread_service(draft, members, &volumes) {
+    save(draft, operation, copies, outcome)
+}
+
+/// Stops the app for a second pass if it has several volumes, or `must_stop`; none once the images may change.
+pub(super) fn after_pass(
+    draft: &Draft<'_>,
+    operation: &mut Operation,
+    copies: &Copies,
+    updated: &[Arc<Service>],
+    must_stop: bool,
+) -> Result<Option<Next>, Failure> {
+    let volumes = data::names(copies);
+    if stops::of_update(operation).is_none() && (volumes.len() > 1 || must_stop) {
+        match spread_service(draft, updated, &volumes) {
             Some(name) => add_note(
                 &mut operation.status,
                 format!(
@@ -95,16 +121,23 @@ pub(super) fn next(
             }
         }
     }
-    note_snapshots(draft, operation, &copies)?;
+    note_snapshots(draft, operation, copies)?;
     Ok(None)
 }
 
-/// The members that are not jobs.
+/// The members whose labels and state decide on the update. The others only have the same tag.
 fn services(members: &[Member]) -> impl Iterator<Item = &Service> {
+    let has_label = |member: &Member| member.service.spec.labels.contains_key(model::UPDATE_LABEL);
+    let needs_label = members.first().is_some_and(has_label);
+    let others = members.iter().skip(1).filter(move |member| {
+        let spec = &member.service.spec;
+        !spec.is_job() && spec.replicas() != Some(0) && (has_label(member) || !needs_label)
+    });
     members
         .iter()
+        .take(1)
+        .chain(others)
         .map(|member| &*member.service)
-        .filter(|service| !service.spec.is_job())
 }
 
 fn check_steady(draft: &Draft<'_>, members: &[Member]) -> Result<(), String> {
@@ -128,7 +161,7 @@ fn check_open(draft: &Draft<'_>, volumes: &[String]) -> Result<(), String> {
 }
 
 /// The name of a service that a stop would hit, and whose several tasks are meant to keep it available through an update.
-fn spread_service(draft: &Draft<'_>, members: &[Member], volumes: &[String]) -> Option<String> {
+fn spread_service(draft: &Draft<'_>, updated: &[Arc<Service>], volumes: &[String]) -> Option<String> {
     let writing = draft
         .mounting_tasks()
         .filter(|task| task.is_wanted() && stops::writes_any(task, volumes));
@@ -136,7 +169,9 @@ fn spread_service(draft: &Draft<'_>, members: &[Member], volumes: &[String]) -> 
     let is_spread = |service: &&Service| {
         !service.spec.is_job() && service.spec.replicas().is_none_or(|replicas| replicas > 1)
     };
-    services(members)
+    updated
+        .iter()
+        .map(|service| &**service)
         .chain(writers)
         .find(is_spread)
         .map(|service| service.spec.name.clone())

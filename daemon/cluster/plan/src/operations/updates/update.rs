@@ -7,18 +7,18 @@
 //! Until the specs change, a failure only postpones the update. The orchestrator then replaces the tasks by each service's own rules.
 
 use super::readiness::{self, Readiness};
-use super::{record, saving, siblings, watch};
+use super::{change, data, record, saving, siblings, watch};
 use crate::draft::Draft;
 use crate::operations::{Failure, Next, Outcome, add_note, check_managers};
 use crate::orchestrator::update::bump_version;
 use jiff::SignedDuration;
-use management::{Action, AppProgress, Operation, Phase, ServiceUpdate, Step, UpdateApp};
-use model::{AppPostponement, AppUpdateMode, Service, is_digest, short_digest, tag_and_digest};
+use management::{Action, AppProgress, Operation, OperationSpec, Phase, ServiceUpdate, Step, UpdateApp};
+use model::{AppPostponement, AppUpdateMode, Service, UPDATE_LABEL, is_digest, short_digest, tag_and_digest};
 use state::Format;
 use std::sync::Arc;
 
 /// Boards that pull an image beforehand. Further boards get it from these, while their old tasks still run.
-const MAX_PULLS: usize = 16;
+pub(super) const MAX_PULLS: usize = 16;
 /// For one board's pull. The next attempt reuses the layers that have arrived.
 const PULL_TIMEOUT: SignedDuration = SignedDuration::from_hours(2);
 
@@ -57,9 +57,9 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &UpdateApp) -> Resul
     let service = draft.service(&spec.service);
     let service = service.ok_or_else(|| format!("service {} not found", spec.service))?;
     let name = &service.spec.name;
-    if !draft.label_options(&service.id).update.is_on() {
+    if service.spec.is_job() || service.standalone.is_some() {
         return Err(format!(
-            "service {name} needs the label bramble.update=notify or bramble.update=auto"
+            "{name} has no rolling updates: deploy it again with the new image"
         ));
     }
     if !is_digest(&spec.digest) {
@@ -72,6 +72,9 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &UpdateApp) -> Resul
     readiness::check_no_offer(draft, service)?;
     check_managers(draft, Format::Upkeep)?;
     readiness::check_steady(draft, service)?;
+    if !spec.skips_backup {
+        data::to_save(draft, service)?;
+    }
     Ok(title(service, spec))
 }
 
@@ -81,6 +84,10 @@ pub(super) fn title(service: &Service, spec: &UpdateApp) -> String {
 
 pub(super) fn progress(operation: &mut Operation) -> &mut AppProgress {
     operation.status.app.get_or_insert_default()
+}
+
+pub(super) fn skips_backup(operation: &Operation) -> bool {
+    matches!(&operation.spec, OperationSpec::UpdateApp(spec) if spec.skips_backup)
 }
 
 pub(super) fn cancel(operation: &mut Operation, reason: &str) -> Next {
@@ -110,6 +117,9 @@ pub(in crate::operations) fn next(
     spec: &UpdateApp,
     outcome: Option<Outcome>,
 ) -> Result<Next, Failure> {
+    if let Some(guarded) = operation.change().cloned() {
+        return change::next(draft, operation, guarded, outcome);
+    }
     let mut members = members(draft, operation, spec);
     let first = members
         .first()
@@ -123,6 +133,7 @@ pub(in crate::operations) fn next(
     let is_off = draft.label_options(&first.id).update.mode != AppUpdateMode::Auto;
     let next = match operation.status.phase {
         Phase::RollingBack => watch::await_rollback(draft, operation, &members),
+        _ if change::is_held(draft, first.app()) => Ok(cancel(operation, watch::REPLACED)),
         Phase::Watching => Ok(watch::next(draft, operation, &members)),
         _ if members.iter().any(Member::is_replaced) => Ok(cancel(operation, watch::REPLACED)),
         _ if is_off && operation.is_automatic => Ok(cancel(operation, "automatic updates were switched off")),
@@ -131,8 +142,8 @@ pub(in crate::operations) fn next(
             Ok(next.unwrap_or_else(|| switch(draft, operation, &mut members)))
         }
         _ => {
-            if spec.is_of_whole_app && check_managers(draft, Format::Apps).is_ok() {
-                add_siblings(draft, operation, &first, &mut members);
+            if check_managers(draft, Format::Apps).is_ok() {
+                add_siblings(draft, operation, spec, &first, &mut members);
             }
             pull(draft, operation, &mut members, outcome)
         }
@@ -141,36 +152,58 @@ pub(in crate::operations) fn next(
     next
 }
 
-/// Adds the app's other services that have a newer image. Services with one image keep one image, as a program and its worker must.
-fn add_siblings(draft: &Draft<'_>, operation: &mut Operation, first: &Service, members: &mut Vec<Member>) {
+/// Adds the app's other services that have a newer image. Services with one tag keep one digest, as a program and its worker must, unless
+/// a service has `bramble.update=off`.
+fn add_siblings(
+    draft: &Draft<'_>,
+    operation: &mut Operation,
+    spec: &UpdateApp,
+    first: &Service,
+    members: &mut Vec<Member>,
+) {
+    let tag = |image: &str| tag_and_digest(image).map(|(tag, _)| model::Reference::lenient(tag).familiar());
     for other in siblings(draft, first) {
-        if members.iter().any(|member| member.service.id == other.id) {
+        let mode = draft.label_options(&other.id).update.mode;
+        let is_excluded = mode == AppUpdateMode::Off && other.spec.labels.contains_key(UPDATE_LABEL);
+        if is_excluded || members.iter().any(|member| member.service.id == other.id) {
             continue;
         }
         let same = members
             .iter()
-            .find(|member| member.update.previous_image == other.spec.image());
+            .find(|member| tag(&member.update.previous_image) == tag(other.spec.image()));
         let same = same.map(|member| member.update.digest.clone());
         let updates = record::current(draft, &other);
         // A service that is just restarting joins too, and the update waits for it: otherwise only a part of the app would be updated.
-        let is_possible = || readiness::check_pinned(&other).is_ok() && other.spec.replicas() != Some(0);
-        let digest = match (draft.label_options(&other.id).update.mode, operation.is_automatic) {
-            // A job can't have the label, and may be the app's migration.
-            _ if other.spec.is_job() => same,
-            (AppUpdateMode::Off, _) | (AppUpdateMode::Notify, true) => None,
-            (_, false) => same
-                .or(updates.newer.map(|newer| newer.digest))
-                .filter(|_| is_possible()),
-            (AppUpdateMode::Auto, true) => match readiness::regardless_of_others(draft, &other, &updates) {
-                Readiness::Due(digest) => same.or(Some(digest)),
-                _ => same.filter(|_| is_possible()),
+        let own = match (mode, operation.is_automatic) {
+            _ if !spec.is_of_whole_app || other.spec.is_job() || other.spec.replicas() == Some(0) => None,
+            (AppUpdateMode::Off, _) if draft.label_options(&first.id).update.is_on() => None,
+            (_, false) => updates.newer.map(|newer| newer.digest),
+            (_, true) => match readiness::regardless_of_others(draft, &other, &updates) {
+                Readiness::Due(digest) => Some(digest),
+                _ => None,
             },
         };
+        let had = record::digest_of(other.spec.image());
+        let digest = same.or(own).filter(|digest| had.is_some_and(|had| had != digest));
         members.extend(digest.map(|digest| Member::new(other, digest)));
     }
     if members.len() > 1 {
         operation.title = format!("update {} ({} services)", first.app(), members.len());
     }
+}
+
+/// True while the current step pulls an image.
+pub(super) fn awaits_pull(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    outcome: Option<Outcome>,
+) -> Result<bool, Failure> {
+    if outcome.transpose()?.is_some() {
+        return Ok(false);
+    }
+    let deadline = draft.deadline(operation.phase_start(), PULL_TIMEOUT);
+    draft.wake(deadline.ok_or_else(|| Failure::timeout("pulling the image timed out after 2 hours"))?);
+    Ok(true)
 }
 
 fn pull(
@@ -179,9 +212,7 @@ fn pull(
     members: &mut [Member],
     outcome: Option<Outcome>,
 ) -> Result<Next, Failure> {
-    if operation.status.step.is_some() && outcome.transpose()?.is_none() {
-        let deadline = draft.deadline(operation.phase_start(), PULL_TIMEOUT);
-        draft.wake(deadline.ok_or_else(|| Failure::timeout("pulling the image timed out after 2 hours"))?);
+    if operation.status.step.is_some() && awaits_pull(draft, operation, outcome)? {
         return Ok(Next::Wait);
     }
     for member in members
@@ -226,7 +257,10 @@ fn switch(draft: &mut Draft<'_>, operation: &mut Operation, members: &mut [Membe
 }
 
 /// Ends an update that has failed, or was cancelled by a user or by its own rule.
-pub(in crate::operations) fn undo(draft: &mut Draft<'_>, operation: &Operation, spec: &UpdateApp) {
+pub(in crate::operations) fn undo(draft: &mut Draft<'_>, operation: &mut Operation, spec: &UpdateApp) {
+    if let Some(guarded) = operation.change().cloned() {
+        return change::undo(draft, operation, guarded);
+    }
     let members = members(draft, operation, spec);
     match (operation.status.phase, &operation.status.error) {
         (Phase::Watching, _) if operation.cancel && !members.iter().any(Member::is_replaced) => {

@@ -1,16 +1,19 @@
 //! The watch over an update's new tasks, and the rollback of all its services if one fails.
 
 use super::update::{Member, cancel, set_image};
-use super::{readiness, record, siblings};
+use super::{change, readiness, record, siblings};
+use crate::apps::health;
 use crate::draft::Draft;
 use crate::draft::time::{in_words, nanos};
 use crate::operations::{Failure, Next};
 use crate::orchestrator::restart::start::STOP_TIMEOUT;
+use crate::orchestrator::update::is_dirty;
 use crate::orchestrator::update::settings::start_limit;
 use jiff::SignedDuration;
 use management::{FailureKind, Operation, Phase};
 use model::errdefs::Reason;
 use model::{AppFailure, NodeState, Service, TaskState, Timestamp, UpdateState, UpdateStatus};
+use std::sync::Arc;
 
 /// The reason why a user's own change cancels an update.
 pub(super) const REPLACED: &str = "a user has updated the service meanwhile";
@@ -22,22 +25,18 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation, members: &[
     {
         return cancel(operation, REPLACED);
     }
-    if members
-        .iter()
-        .any(|member| member.service.spec.replicas() == Some(0) || draft.is_app_stopped(&member.service))
-    {
+    if members.first().is_some_and(|member| {
+        member.service.spec.replicas() == Some(0) || draft.is_app_stopped(&member.service)
+    }) {
         return cancel(operation, "a user has stopped the service meanwhile");
     }
     let mut are_healthy = true;
-    // A job that fails keeps the services that wait for it from starting.
-    for (at, member) in members
-        .iter()
-        .enumerate()
-        .filter(|(_, member)| !member.service.spec.is_job())
-    {
+    for (at, member) in members.iter().enumerate() {
         let verdict = match &member.service.update_status {
             Some(status) if member.is_replaced() => Err(status.message.clone()),
-            _ => is_healthy(draft, operation, &member.service),
+            // The services that wait for a job limit its time.
+            _ if member.service.spec.is_job() => health::check(draft, &member.service, true).map(|()| true),
+            _ => is_healthy(draft, operation, &member.service, false),
         };
         match verdict {
             Ok(is_healthy) => are_healthy &= is_healthy,
@@ -96,30 +95,31 @@ fn out_of_service_since(draft: &Draft<'_>, service: &Service) -> Option<Timestam
     times.min()
 }
 
-/// True once the rolling update has ended, and all tasks have run for the healthy time.
+/// True once the rolling update has ended, and all tasks have run for the healthy time or have done their work.
 ///
 /// # Errors
 /// The reason why the new image has failed.
-fn is_healthy(draft: &mut Draft<'_>, operation: &Operation, service: &Service) -> Result<bool, String> {
-    let tasks = draft.tasks_of(&service.id);
-    let new = tasks.filter(|task| Some(task.origin.spec_version) == service.spec_version);
-    let new: Vec<_> = new.cloned().collect();
-    let ended = new.iter().find(|task| crate::slots::fails_update(draft, task));
-    if let Some(task) = ended {
-        let error = task.status.err.as_deref().unwrap_or("exit code 0");
-        return Err(format!("its task on {} ended: {error}", draft.host_name(task)));
-    }
-    // With a short task history, only the successor remembers a failure.
-    if new.iter().any(|task| task.origin.failures > 0) {
-        return Err("one of its tasks failed".to_owned());
-    }
+pub(super) fn is_healthy(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    service: &Service,
+    is_added: bool,
+) -> Result<bool, String> {
+    health::check(draft, service, is_added || service.spec.is_job())?;
     let status = service.update_status.as_ref();
     if let Some(paused) = status.filter(|status| status.state == UpdateState::Paused) {
         return Err(paused.message.clone());
     }
-    let is_rolling = status.is_some_and(|status| status.state == UpdateState::Updating);
+    let is_rolling = status
+        .is_some_and(|status| matches!(status.state, UpdateState::Updating | UpdateState::RollbackStarted));
+    if health::is_done(draft, service) {
+        return Ok(!is_rolling);
+    }
     let began = operation.phase_start();
-    let waits_since = match new.iter().any(|task| task.is_wanted() || task.has_finished()) {
+    let has_new_task = draft
+        .tasks_of(&service.id)
+        .any(|task| task.is_wanted() && !is_dirty(draft, service, task));
+    let waits_since = match has_new_task {
         true => out_of_service_since(draft, service).map(|since| since.max(began)),
         false => Some(began),
     };
@@ -149,13 +149,7 @@ pub(super) fn roll_back(
         draft.edit_service(&member.service.id, |service| {
             service.previous_spec = None;
             set_image(service, member.update.previous_image.clone());
-            service.update_status = (!service.spec.is_job()).then(|| UpdateStatus {
-                state: UpdateState::RollbackStarted,
-                started_at: Some(now),
-                completed_at: None,
-                message: format!("update rolled back: {error}"),
-                reason: Some(Reason::TaskFailed),
-            });
+            show_rollback(service, error, now);
         });
     }
     let Some(culprit) = members.get(culprit) else {
@@ -173,26 +167,46 @@ pub(super) fn roll_back(
     });
 }
 
+/// Makes the orchestrator replace the tasks by the rules of a rollback, and tells Docker's clients why.
+pub(super) fn show_rollback(service: &mut Service, error: &str, now: Timestamp) {
+    service.update_status = (!service.spec.is_job()).then(|| UpdateStatus {
+        state: UpdateState::RollbackStarted,
+        started_at: Some(now),
+        completed_at: None,
+        message: format!("update rolled back: {}", record::shortened(error)),
+        reason: Some(Reason::TaskFailed),
+    });
+}
+
+/// True while a service is being rolled back, unless the app's next change is waiting.
+pub(super) fn awaits_rollback(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    services: &[Arc<Service>],
+) -> bool {
+    let rolling = services.iter().filter(|service| {
+        let state = service.update_status.as_ref().map(|status| status.state);
+        state == Some(UpdateState::RollbackStarted) && !change::is_held(draft, service.app())
+    });
+    let deadlines =
+        rolling.filter_map(|service| draft.deadline(operation.phase_start(), patience(draft, service)));
+    let deadline = deadlines.min();
+    deadline.inspect(|at| draft.wake(*at)).is_some()
+}
+
 /// Fails the operation once the rollback has ended. If the old image fails too, the service's own conditions say so.
 pub(super) fn await_rollback(
     draft: &mut Draft<'_>,
     operation: &Operation,
     members: &[Member],
 ) -> Result<Next, Failure> {
-    let services = || members.iter().map(|member| &member.service);
-    let rolling = services().filter(|service| {
-        service
-            .update_status
-            .as_ref()
-            .is_some_and(|status| status.state == UpdateState::RollbackStarted)
-    });
-    let deadlines =
-        rolling.filter_map(|service| draft.deadline(operation.phase_start(), patience(draft, service)));
-    if let Some(deadline) = deadlines.min() {
-        draft.wake(deadline);
+    let services: Vec<Arc<Service>> = members.iter().map(|member| member.service.clone()).collect();
+    if awaits_rollback(draft, operation, &services) {
         return Ok(Next::Wait);
     }
-    let failures = services().filter_map(|service| Some((service, record::failure(service)?)));
+    let failures = services
+        .iter()
+        .filter_map(|service| Some((service, record::failure(service)?)));
     let message = match failures.max_by_key(|(_, failure)| failure.at) {
         Some((_, failure)) if members.len() == 1 => format!("rolled back: {}", failure.error),
         Some((service, failure)) => format!("rolled back for {}: {}", service.spec.name, failure.error),

@@ -139,7 +139,7 @@ fn update(draft: &mut Draft<'_>, service: &Service) {
 }
 
 /// True if the task is no longer what its service wants.
-fn is_dirty(draft: &Draft<'_>, service: &Service, task: &Task) -> bool {
+pub(crate) fn is_dirty(draft: &Draft<'_>, service: &Service, task: &Task) -> bool {
     let node = task.node_id.as_ref().and_then(|id| draft.node(id));
     spec::is_dirty(service, task, node.map(|node| &**node))
 }

@@ -1,0 +1,219 @@
+//! The return of an app to the services that it had before a guarded change.
+
+use super::super::update::set_image;
+use super::super::{record, watch};
+use super::services_of;
+use crate::apps::{images, outcomes};
+use crate::draft::Draft;
+use crate::operations::add_note;
+use crate::orchestrator::update::bump_version;
+use management::{AppChange, AppImage, ChangedService, Operation, OperationSpec};
+use model::{AppFailure, AppSnapshot, ContainerSpec, Meta, PortConfig, Reference, Service, ServiceSpec};
+use spec::{ROUTE_LABEL, routes_of, touches_tasks};
+use state::View;
+use std::sync::Arc;
+
+/// Gives the change's services their previous specs, removes the added services, and creates the removed services again.
+pub(super) fn go_back(draft: &mut Draft<'_>, operation: &mut Operation, change: &AppChange, error: &str) {
+    let was_removed = change.services.iter().all(|member| member.previous.is_none())
+        && services_of(draft, &change.app)
+            .iter()
+            .all(|one| change.member(&one.id).is_some());
+    let keeps_services = was_removed && !change.is_held;
+    let others = draft
+        .committed()
+        .values()
+        .filter(|one| change.member(&one.id).is_none());
+    // A later change of the app that is still held was checked against the newest specs.
+    let others = others.filter(|one| one.app() != change.app || !draft.is_held(&one.id));
+    let others: Vec<Arc<Service>> = others.cloned().collect();
+    for member in &change.services {
+        let seen = draft.service(&member.id).map(|service| Service::clone(service));
+        let (left, mut back) = match change.is_held {
+            true => (draft.unheld(&member.id), seen),
+            false if keeps_services => (
+                seen.clone(),
+                seen.map(|one| with_earlier_image(one, &change.earlier_images)),
+            ),
+            false => (seen.clone(), restored(draft, member, seen)),
+        };
+        if let Some(lost) = back.take_if(|back| others.iter().any(|other| other.spec.name == back.spec.name))
+        {
+            let note = format!(
+                "{} is not created again: another service has its name",
+                lost.spec.name
+            );
+            add_note(&mut operation.status, note);
+        }
+        if let Some(back) = &mut back {
+            let (whole, left) = (back.spec.clone(), left.map(|left| left.spec));
+            yield_addresses(back, &others);
+            replace_missing(draft, &mut back.spec, left.as_ref());
+            if back.spec != whole {
+                bump_version(back);
+                let note = format!(
+                    "{} goes back without the ports, routes, networks or files that are taken or removed now",
+                    back.spec.name
+                );
+                add_note(&mut operation.status, note);
+            }
+            if let Some(left) = left.filter(|left| touches_tasks(left, &back.spec)) {
+                watch::show_rollback(back, error, draft.now);
+                if let Some(digest) =
+                    record::digest_of(left.image()).filter(|_| left.image() != back.spec.image())
+                {
+                    record::add_tried(back.updates.get_or_insert_default(), digest);
+                }
+            }
+        }
+        draft.replace_service(&member.id, back);
+    }
+    let mut app = draft.app(&change.app);
+    app.images.clone_from(&change.earlier_images);
+    for number in &change.versions {
+        outcomes::record(&mut app, *number, false).is_undone = true;
+    }
+    draft.set_app(app);
+}
+
+/// None of an added service, and of a service that a user has removed since.
+fn restored(draft: &Draft<'_>, member: &ChangedService, current: Option<Service>) -> Option<Service> {
+    let mut back = member.previous.as_deref()?.clone();
+    let Some(mut service) = current else {
+        (back.meta, back.endpoint.virtual_ips) = (Meta::new(draft.now), None);
+        bump_version(&mut back);
+        return member.is_removed.then_some(back);
+    };
+    if touches_tasks(&service.spec, &back.spec) {
+        bump_version(&mut service);
+    }
+    if service.spec.registry() != back.spec.registry() {
+        service.registry_auth = back.registry_auth;
+    }
+    (service.previous_spec, service.previous_registry_auth) = (None, None);
+    (service.endpoint.spec, service.endpoint.ports) = (back.endpoint.spec, back.endpoint.ports);
+    service.spec = back.spec;
+    Some(service)
+}
+
+/// A removed app has no specs to go back to, but a restore needs services. They get the images that the data belongs to.
+fn with_earlier_image(mut service: Service, earlier: &[AppImage]) -> Service {
+    let own = images::of_service(&service);
+    let repository = |image: &AppImage| Reference::lenient(&image.image).familiar_name();
+    let likeness = |image: &&AppImage| {
+        (
+            image.data.iter().any(|name| own.data.contains(name)),
+            image.image == own.image,
+        )
+    };
+    let candidates = earlier
+        .iter()
+        .rev()
+        .filter(|image| repository(image) == repository(&own));
+    if let Some(found) = candidates
+        .max_by_key(likeness)
+        .filter(|found| found.image != own.image)
+    {
+        set_image(&mut service, found.image.clone());
+        let placement = service.spec.task_template.placement.get_or_insert_default();
+        placement.platforms.clone_from(&found.platforms);
+    }
+    service
+}
+
+/// Gives up the ports and routes that the change has freed, and that other services have taken since.
+fn yield_addresses(service: &mut Service, others: &[Arc<Service>]) {
+    let is_free = |port: &PortConfig| {
+        let mut taken = others
+            .iter()
+            .flat_map(|other| other.endpoint.ports.iter().flatten());
+        !taken.any(|other| {
+            let spans = port.published_span().zip(other.published_span());
+            (port.is_of_mesh() || other.is_of_mesh()) && spans.is_some_and(|(own, other)| own.overlaps(other))
+        })
+    };
+    let asked = service
+        .spec
+        .endpoint_spec
+        .as_mut()
+        .and_then(|endpoint| endpoint.ports.as_mut());
+    for ports in asked.into_iter().chain(service.endpoint.ports.as_mut()) {
+        ports.retain(is_free);
+    }
+    let own = routes_of(service);
+    let mut taken = others.iter().flat_map(|other| routes_of(other));
+    if taken.any(|route| own.iter().any(|own| own.name == route.name)) {
+        service.spec.labels.remove(ROUTE_LABEL);
+    }
+}
+
+/// No task starts without its networks and files. If a user has removed one, those of the newer spec take their place.
+fn replace_missing(draft: &Draft<'_>, spec: &mut ServiceSpec, newer: Option<&ServiceSpec>) {
+    if spec
+        .networks()
+        .iter()
+        .any(|one| model::is_id(one.target()) && draft.network(&one.target().into()).is_none())
+    {
+        spec.networks = None;
+        spec.task_template.networks = newer.map(|newer| newer.networks().to_vec());
+    }
+    let newer = newer.and_then(|newer| newer.task_template.container_spec.as_ref());
+    if let Some(container) = spec
+        .task_template
+        .container_spec
+        .as_mut()
+        .filter(|one| !has_files(draft.stored_view(), one))
+    {
+        container.secrets = newer.and_then(|newer| newer.secrets.clone());
+        container.configs = newer.and_then(|newer| newer.configs.clone());
+    }
+}
+
+fn has_files(view: &View, container: &ContainerSpec) -> bool {
+    let mut secrets = container.secrets.iter().flatten();
+    let mut configs = container.configs.iter().flatten();
+    secrets.all(|used| view.secret(&used.secret_id).is_some())
+        && configs.all(|used| view.config(&used.config_id).is_some())
+}
+
+/// Takes the earlier snapshot of each volume that has two: a failed image may have written to the volume in between.
+pub(super) fn prefer(snapshots: &mut Vec<AppSnapshot>, earlier: &[AppSnapshot]) {
+    snapshots.retain(|one| earlier.iter().all(|old| old.volume != one.volume));
+    snapshots.extend_from_slice(earlier);
+}
+
+/// Offers the data of before. An app has one offer, which a second failure extends.
+pub(super) fn record_failure(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    change: &AppChange,
+    culprit: Option<&Service>,
+    error: &str,
+) {
+    let (OperationSpec::UpdateApp(spec), Some(progress)) = (&operation.spec, &operation.status.app) else {
+        return;
+    };
+    let (id, digest) = culprit.map_or((&spec.service, spec.digest.as_str()), |service| {
+        (&service.id, record::name_of(service.spec.image()))
+    });
+    let mut failure = AppFailure {
+        digest: digest.to_owned(),
+        at: draft.now,
+        error: record::shortened(error),
+        snapshots: progress.snapshots.clone(),
+    };
+    let services = services_of(draft, &change.app);
+    for service in &services {
+        if let Some(earlier) = record::failure(service) {
+            // The earlier offer says all, and its restore may be under way.
+            if failure.snapshots.is_empty() && !earlier.snapshots.is_empty() {
+                return;
+            }
+            prefer(&mut failure.snapshots, &earlier.snapshots);
+            record::edit(draft, &service.id, |updates| updates.failure = None);
+        }
+    }
+    if let Some(holder) = services.iter().find(|one| one.id == *id).or(services.first()) {
+        record::edit(draft, &holder.id, |updates| updates.failure = Some(failure));
+    }
+}
