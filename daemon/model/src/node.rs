@@ -219,6 +219,7 @@ impl NodeDescription {
 /// (`amd64`, `arm64`) in placements: `plan` compares them by [`Platform::normal`].
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Platform {
     /// Such as `aarch64`.
