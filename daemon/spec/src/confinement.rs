@@ -10,6 +10,9 @@ use model::{BUILDKIT, Labels, TaskSpec};
 /// of earlier releases drop unknown fields and refuse unknown options.
 pub const CONFINED: &str = "io.bramble.confined";
 
+/// The value of [`CONFINED`] for a tunnel that the role `deploy` has set up, and may therefore remove.
+pub const OWN_TUNNEL: &str = "own-tunnel";
+
 /// Capabilities with which a container can leave its confinement.
 const ROOT_CAPABILITIES: [&str; 6] = [
     "ALL",
@@ -23,6 +26,11 @@ const ROOT_CAPABILITIES: [&str; 6] = [
 /// True of the labels of a service whose tasks get no reserved volume.
 pub fn is_confined(labels: &Labels) -> bool {
     labels.contains_key(CONFINED)
+}
+
+/// True of the labels of a tunnel that the role `deploy` has set up.
+pub fn is_own_tunnel(labels: &Labels) -> bool {
+    labels.get(CONFINED).is_some_and(|value| value == OWN_TUNNEL)
 }
 
 /// A capability as the kernel's headers name it, without `CAP_`.

@@ -45,7 +45,9 @@ mod timestamp;
 pub mod validate;
 mod volume_option;
 
-pub use confinement::{CONFINED, ReservedVolume, capability_name, is_confined, is_privileged};
+pub use confinement::{
+    CONFINED, OWN_TUNNEL, ReservedVolume, capability_name, is_confined, is_own_tunnel, is_privileged,
+};
 pub use constraint::{Constraint, ConstraintError};
 pub use data_mounts::{DataMount, data_mount, data_mounts, folder};
 pub use data_safety::{

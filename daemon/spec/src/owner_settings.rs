@@ -89,6 +89,13 @@ fn store(spec: &mut ServiceSpec, record: &Record) {
     }
 }
 
+/// True if a setting replaces the file's choice of a service's program, or of who reaches it.
+pub fn overrides_definition(spec: &ServiceSpec) -> bool {
+    record(spec)
+        .keys()
+        .any(|key| ![REPLICAS, UPDATE_LABEL].contains(&key.as_str()) && !key.starts_with(PORT))
+}
+
 /// Records an owner's change of a stack's service.
 pub fn note(before: &ServiceSpec, spec: &mut ServiceSpec) {
     if spec.stack().is_none() {

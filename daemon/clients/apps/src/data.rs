@@ -109,7 +109,7 @@ pub(crate) fn abandoned(before: &Places, wanted: &Wanted) -> Vec<String> {
     written.difference(&mounted(wanted)).cloned().collect()
 }
 
-/// The places that are in no spec, and that the leader has not `named`: those of a removed app, and running tasks' anonymous volumes.
+/// The places that are in no spec, and that the leader has not `named`: running tasks' anonymous volumes.
 pub(crate) fn unseen(before: &Places, named: &[Consequence], cluster: &Cluster) -> Places {
     let is_named = |source: &str| {
         named.iter().any(|one| {
@@ -120,6 +120,7 @@ pub(crate) fn unseen(before: &Places, named: &[Consequence], cluster: &Cluster) 
         })
     };
     let mut all = before.clone();
+    all.retain(|service, _| cluster.service(service).is_some());
     for (service, places) in &mut all {
         let in_spec = cluster
             .service(service)

@@ -124,8 +124,9 @@ pub async fn review_service(
         Err(error) if matches!(error.status(), 403 | 404) => DeploymentReview::default(),
         review => review?,
     };
-    let named = review.consequences.filter(|_| review.refusal.is_none());
-    Ok(named.unwrap_or_else(|| Vec::from_iter(second_writer(current, spec))))
+    Ok(review
+        .consequences
+        .unwrap_or_else(|| Vec::from_iter(second_writer(current, spec))))
 }
 
 #[cfg(test)]
@@ -176,8 +177,7 @@ mod tests {
                 (Severity::Question, Some(2))
             ]
         );
-        for silent in [None, Some(Vec::new())] {
-            assert_eq!(shown(silent), [(Severity::Question, None)]);
-        }
+        assert_eq!(shown(None), [(Severity::Question, None)]);
+        assert_eq!(shown(Some(Vec::new())), []);
     }
 }

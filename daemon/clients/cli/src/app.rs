@@ -232,6 +232,12 @@ async fn update_app(api_client: &ApiClient, name: &str, skips_backup: bool) -> a
         if let Some(error) = check_error(&checked) {
             bail!("checking {} for a newer image failed: {error}", checked.name);
         }
+        if let Some(warning) = &checked.warning {
+            eprintln!("warning: {}: {warning}.", checked.name);
+            if deploy::has_terminal() {
+                confirm("Update all the same?")?;
+            }
+        }
     }
     let mut has_updated = false;
     for service in &services {

@@ -44,19 +44,25 @@ impl Deployment {
     /// Records the author in the version, sets the marks of the specs, and returns the terms of the review.
     pub(crate) fn attribute(&mut self, view: &View) -> Terms {
         let (role, version) = (self.origin.role, &mut self.version.1);
-        let provenance = versions::provenance(view, version, self.based_on);
+        let mut provenance = versions::provenance(view, version, self.based_on);
         // A client of an earlier release does not say which version it has started from.
         let may_be_base = |number: u32| self.based_on.map_or(self.agreed.is_none(), |base| base == number);
         let file_author = versions::file_author(view, version, may_be_base);
         versions::stamp(version, self.author.as_deref(), role, file_author.as_deref());
         let is_foreign =
             file_author.is_some() || provenance.is_stored && provenance.foreign_version.is_some();
+        provenance.foreign_version = provenance
+            .foreign_version
+            .or(file_author.map(|author| format!("a version by {author}")));
         for (replaces, spec) in &mut self.services {
+            let has_foreign_settings = view
+                .service_named(&spec.name)
+                .is_some_and(|old| plan::review::keeps_foreign_settings(&old.spec, spec));
             let old = replaces
                 .as_ref()
                 .and_then(|seen| view.service(&seen.id))
                 .map(|old| &old.spec);
-            match role == AccessRole::Admin && is_foreign {
+            match role == AccessRole::Admin && (is_foreign || has_foreign_settings) {
                 true => plan::review::mark_stored(view, &self.origin, spec, old),
                 false => plan::review::mark(role, spec, old),
             }

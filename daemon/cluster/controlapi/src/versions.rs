@@ -11,6 +11,7 @@ use management::{
 use model::errdefs::Error;
 use model::{AccessRole, ConfigSpec};
 use plan::review::{Places, Provenance};
+use serde_json::{Map, Value, json};
 use state::View;
 use std::cmp::Reverse;
 
@@ -63,16 +64,41 @@ fn current<'a>(view: &'a View, app: &str) -> Option<(u32, &'a ConfigSpec)> {
         .copied()
 }
 
+fn contents(spec: &ConfigSpec) -> Option<Map<String, Value>> {
+    serde_json::from_slice(&BASE64_STANDARD.decode(spec.data.as_ref()?).ok()?).ok()
+}
+
 /// The places at which the services of an app's current version write.
 pub(crate) fn recorded_places(view: &View, app: &str) -> Places {
     let read = || -> Option<Places> {
-        let data = BASE64_STANDARD
-            .decode(current(view, app)?.1.data.as_ref()?)
-            .ok()?;
-        let mut stored: serde_json::Value = serde_json::from_slice(&data).ok()?;
-        serde_json::from_value(stored.pointer_mut("/Record/Data")?.take()).ok()
+        let mut record = contents(current(view, app)?.1)?.remove("Record")?;
+        serde_json::from_value(record.get_mut("Data")?.take()).ok()
     };
     read().unwrap_or_default()
+}
+
+/// All that a user's own file can inherit from a version, such as variables, files and volumes.
+fn inputs(spec: &ConfigSpec) -> Option<Map<String, Value>> {
+    let (mut all, empty) = (contents(spec)?, [Value::Null, json!({}), json!([])]);
+    all.retain(|key, value| !matches!(key.as_str(), "File" | "Record") && !empty.contains(value));
+    Some(all)
+}
+
+/// The versions after an administrator's last one whose inputs a user's own file may have inherited. Clients rewrite inherited values, so
+/// the inputs are compared as a whole, with those of the administrator's version.
+fn inherited<'a>(view: &'a View, app: &str, new: &ConfigSpec) -> Vec<(u32, &'a ConfigSpec)> {
+    let (mut versions, current) = (all(view, app), current(view, app).map(|(number, _)| number));
+    let last = versions
+        .iter()
+        .copied()
+        .find(|(number, spec)| Some(*number) <= current && lesser_author(spec).is_none());
+    versions.retain(|(number, _)| last.is_none_or(|(last, _)| *number > last));
+    if !versions.is_empty() {
+        let trusted = Some(last.and_then(|(_, spec)| inputs(spec)).unwrap_or_default());
+        let differs = inputs(new) != trusted;
+        versions.retain(|(_, spec)| differs && inputs(spec) != trusted);
+    }
+    versions
 }
 
 /// The author of a version's file, if that user is known to have a lesser role.
@@ -90,9 +116,13 @@ fn lesser_author(spec: &ConfigSpec) -> Option<String> {
 /// The provenance of a new version. The versions after its base count too: a rollback takes images from their records.
 pub(crate) fn provenance(view: &View, new: &ConfigSpec, based_on: Option<u32>) -> Provenance {
     let app = label(new, APP_LABEL).unwrap_or_default();
-    let base = based_on.or_else(|| Some(current(view, app)?.0));
-    let mut used = all(view, app);
-    used.retain(|(number, _)| Some(*number) >= base);
+    let used: Vec<(u32, &ConfigSpec)> = match based_on {
+        Some(base) => all(view, app)
+            .into_iter()
+            .filter(|(number, _)| *number >= base)
+            .collect(),
+        None => inherited(view, app, new),
+    };
     let known = used
         .iter()
         .rev()

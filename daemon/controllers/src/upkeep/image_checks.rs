@@ -3,7 +3,7 @@
 use crate::Backend;
 use manager::Manager;
 use model::errdefs::Error;
-use model::{AppUpdateMode, Service, tag_and_digest};
+use model::{Service, tag_and_digest};
 use node::loop_inputs::Inputs;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -63,14 +63,12 @@ impl Backend {
         manager.report_image_check(&service.id, image, answer, new_volumes);
     }
 
-    /// The paths that only the image of an automatic update declares as volumes. A lookup can count against a registry's limit of pulls, so each
+    /// The paths that only the newer image declares as volumes. A lookup can count against a registry's limit of pulls, so each
     /// digest gets one.
     async fn new_volumes(&self, manager: &Manager, service: &Service, digest: &str) -> Option<Vec<String>> {
         let image = service.spec.image();
         let (tag, own) = tag_and_digest(image)?;
-        let is_automatic =
-            spec::LabelOptions::checked(&service.spec.labels).update.mode == AppUpdateMode::Auto;
-        if own == digest || !is_automatic || spec::data_places(&service.spec).is_empty() {
+        if own == digest || spec::data_places(&service.spec).is_empty() {
             return None;
         }
         let last = manager.seen().reports.image_checks.get(&service.id).cloned();

@@ -243,6 +243,8 @@ pub struct ImageUpdateStatus {
     pub state: ImageUpdateState,
     /// The reason for the states `waiting`, `blocked` and `skipped`.
     pub reason: Option<String>,
+    /// The review's warning about the newer image, for a user who starts the update.
+    pub warning: Option<String>,
     /// The operation of the state `updating`.
     pub operation: Option<OperationId>,
     /// The last check under this leader.

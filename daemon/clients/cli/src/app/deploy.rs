@@ -114,7 +114,7 @@ pub(super) fn agree(check: &Check, how: &How) -> anyhow::Result<bool> {
 }
 
 /// True if a person sees a question, and can answer it.
-fn has_terminal() -> bool {
+pub(super) fn has_terminal() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 

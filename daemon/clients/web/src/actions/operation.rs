@@ -39,12 +39,18 @@ pub(super) async fn on_update(context: &Context, id: &str, form: &Fields) -> Res
     let engine = &context.engine;
     let (service, digest) = (id.into(), form.text("digest").to_owned());
     let spec = match form.act() {
-        "install" => OperationSpec::UpdateApp(UpdateApp {
-            service,
-            digest,
-            is_of_whole_app: true,
-            skips_backup: false,
-        }),
+        "install" => {
+            let warning = engine.call(api::image_update(id)).await?.warning;
+            if let Some(question) = crate::consent::ask(warning.as_slice(), false, form.agreed()) {
+                return Ok(question);
+            }
+            OperationSpec::UpdateApp(UpdateApp {
+                service,
+                digest,
+                is_of_whole_app: true,
+                skips_backup: false,
+            })
+        }
         "restore" => {
             let app: ImageUpdateStatus = engine.call(api::image_update(id)).await?;
             let volumes = app

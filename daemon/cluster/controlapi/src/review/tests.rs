@@ -360,6 +360,10 @@ fn compose_is_warned_and_a_look_at_a_volume_is_not() {
             "{change}"
         );
     }
+    shop.submit(create(service("notes", "name=notes mount=notes:/notes")))
+        .unwrap();
+    let of_page = create(service("fork", "name=notes-new mount=notes:/notes"));
+    assert_eq!(shop.verdicts(of_page), [(NewImage, Caution)]);
     assert_eq!(shop.verdicts(create(service("busybox", "mount=shop_db:/db"))), []);
 }
 
@@ -379,6 +383,7 @@ fn an_automatic_update_stops_at_a_new_volume_without_a_name() {
         let mut reports = Reports::default();
         reports.image_checks.insert(shop.service("shop_db").id, check);
         let status = plan::image_updates(&shop.0, &reports, now(), &mut rand::rng()).remove(0);
+        assert_eq!(status.warning.is_some(), is_blocked);
         assert_eq!(
             status.state == ImageUpdateState::Blocked,
             is_blocked,
@@ -515,6 +520,81 @@ fn a_version_gives_no_more_than_its_author_could_have() {
         assert!(spec::is_confined(
             &shop.service(&format!("shop_{name}")).spec.labels
         ));
+    }
+}
+
+#[test]
+fn an_own_file_is_questioned_only_if_it_may_inherit_from_a_lesser_role() {
+    for (stored, own, is_asked) in [("2", "2", true), ("2", "1", false), ("1", "2", false)] {
+        let with_tag = |mut deployment: Deployment, tag: &str| {
+            let source = json!({ "Variables": { "TAG": { "Plain": tag } } });
+            deployment.version.1.data = Some(BASE64_STANDARD.encode(source.to_string()));
+            deploy(deployment)
+        };
+        let agent = |release: u8| vec![service("agent", &format!("bramble.pid=host env=A={release}"))];
+        let mut shop = Shop::new();
+        shop.submit(with_tag(shop.deployment(Admin, agent(1)), "1"))
+            .unwrap();
+        shop.submit(with_tag(shop.deployment(Deploy, Vec::new()), stored))
+            .unwrap();
+        let found = shop.verdicts(with_tag(shop.deployment(Admin, agent(2)), own));
+        assert_eq!(
+            found,
+            Vec::from_iter(is_asked.then_some((BoardAccess, Question))),
+            "{stored} {own}"
+        );
+    }
+}
+
+#[test]
+fn a_setting_of_a_lesser_role_gets_no_access_unasked() {
+    for (role, verdict) in [(Admin, Caution), (Deploy, Question)] {
+        let (mut shop, mut changed) = (Shop::new(), service("web", "env=A=b"));
+        spec::owner_settings::note(&service("web", ""), &mut changed);
+        shop.submit(shop.update(role, changed.clone(), SpecSource::Given))
+            .unwrap();
+        let mut wanted = service("web", "bramble.pid=host");
+        spec::owner_settings::keep(&changed, &mut wanted);
+        assert_eq!(
+            shop.verdicts(deploy(shop.deployment(Admin, vec![wanted]))),
+            [(BoardAccess, verdict)]
+        );
+    }
+}
+
+#[test]
+fn an_administrators_rollback_brings_the_mark_back() {
+    let mut shop = Shop::new();
+    for (role, settings, source, is_confined) in [
+        (Deploy, "env=A=b", SpecSource::Given, true),
+        (Admin, "", SpecSource::Given, false),
+        (Admin, "", SpecSource::Previous, true),
+    ] {
+        shop.submit(shop.update(role, service("web", settings), source))
+            .unwrap();
+        assert_eq!(
+            spec::is_confined(&shop.service("shop_web").spec.labels),
+            is_confined
+        );
+    }
+}
+
+#[test]
+fn deploy_removes_only_its_own_tunnel() {
+    for creator in [Admin, Deploy] {
+        let tunnel = |settings: &str| service("edge", &format!("bramble.tunnel=true {settings}"));
+        let mut shop = Shop::new();
+        shop.submit(Request::CreateService(asked(creator, tunnel(""))))
+            .unwrap();
+        let claimed = tunnel("env=A=b io.bramble.confined=own-tunnel");
+        shop.submit(shop.update(Deploy, claimed, SpecSource::Given))
+            .unwrap();
+        let mut renamed = shop.deployment(Deploy, vec![tunnel("name=shop_other")]);
+        renamed.removed.extend(shop.revision("shop_edge"));
+        let removal = Request::RemoveService(shop.service("shop_edge").id, origin(Deploy));
+        for request in [deploy(renamed), removal] {
+            assert_eq!(shop.review(request).refusal.is_none(), creator == Deploy);
+        }
     }
 }
 

@@ -24,9 +24,11 @@ pub(super) fn add(change: &Proposal<'_>, one: &Written<'_>, review: &mut Review)
     if change.origin.role < AccessRole::Admin {
         return add_refusals(change, one, review);
     }
-    let (is_stored, is_foreign) = change.provenance().map_or((false, false), |file| {
-        (file.is_stored, file.foreign_version.is_some())
-    });
+    let note = change.author_note(one);
+    let (is_stored, is_foreign) = (
+        change.provenance().is_some_and(|file| file.is_stored),
+        note.is_some(),
+    );
     let had = one
         .old
         .map(|old| all_access(change, change.before, &old.spec))
@@ -46,8 +48,8 @@ pub(super) fn add(change: &Proposal<'_>, one: &Written<'_>, review: &mut Review)
             true if is_stored || is_foreign => Verdict::Question,
             true if is_first => continue,
             false if !changes_hands || access.is_time_zone() => continue,
-            false if is_stored => Verdict::Question,
-            _ => Verdict::Caution,
+            false => Verdict::Question,
+            true => Verdict::Caution,
         };
         let lead = if is_new { "" } else { "the program changes, and " };
         let object = match access.kind {
@@ -57,7 +59,7 @@ pub(super) fn add(change: &Proposal<'_>, one: &Written<'_>, review: &mut Review)
         let text = format!(
             "{lead}{} gives the service access to {object}{}",
             access.title(),
-            change.author_note()
+            note.as_deref().unwrap_or_default()
         );
         review
             .consequences

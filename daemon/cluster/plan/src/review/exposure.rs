@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | opens more to the internet | caution; a question if it had a sign-in, or comes from a stored version | refusal |
 //! | takes the label from a tunnel | question | refusal |
-//! | removes a tunnel | | refusal |
+//! | removes an administrator's tunnel | | refusal |
 //! | weakens or bypasses a sign-in for the LAN | caution | caution |
 
 use crate::entrances;
@@ -26,7 +26,7 @@ pub(crate) fn consequences(
     let (old_members, members) = (members_of(before, app), members_of(after, app));
     let tunnels = old_members.iter().filter(|old| spec::is_tunnel(old));
     let mut all: Vec<Consequence> = tunnels
-        .filter_map(|tunnel| of_tunnel(tunnel, after, &members, role))
+        .filter_map(|tunnel| of_tunnel(tunnel, before, after, &members, role))
         .collect();
     let guarded = old_members
         .iter()
@@ -102,14 +102,24 @@ fn refusal(service: &Service, subject: &str, what: &str, role: AccessRole) -> Co
 }
 
 /// Nothing tells a tunnel that is created again without its label from any other service, so its removal is the step that needs `admin`.
-fn of_tunnel(tunnel: &Service, after: &View, members: &[&Service], role: AccessRole) -> Option<Consequence> {
+fn of_tunnel(
+    tunnel: &Service,
+    before: &View,
+    after: &View,
+    members: &[&Service],
+    role: AccessRole,
+) -> Option<Consequence> {
     let similar = members
         .iter()
         .copied()
-        .filter(|member| has_same_program(member, tunnel));
+        .filter(|member| has_same_program(member, tunnel))
+        .filter(|member| counterpart(before, member).is_none_or(|old| old.spec != member.spec));
     let successor =
         counterpart(after, tunnel).or_else(|| similar.max_by_key(|member| spec::is_tunnel(member)));
-    if successor.is_some_and(spec::is_tunnel) {
+    let may_remove = role == AccessRole::Admin || spec::is_own_tunnel(&tunnel.spec.labels);
+    // The role could remove a replacement of its own in a second step.
+    let successor = successor.filter(|next| may_remove || !spec::is_own_tunnel(&next.spec.labels));
+    if successor.map_or(may_remove, spec::is_tunnel) {
         return None;
     }
     let text = format!(
@@ -121,7 +131,7 @@ fn of_tunnel(tunnel: &Service, after: &View, members: &[&Service], role: AccessR
         (_, None) => Some(refusal(
             tunnel,
             TUNNEL_LABEL,
-            &format!("this removes a tunnel; {text}"),
+            &format!("this removes an administrator's tunnel; {text}"),
             role,
         )),
     }

@@ -24,7 +24,10 @@ pub(super) fn add<'a>(change: &Proposal<'a>, written: &[Written<'a>], review: &m
     if data.is_empty() {
         return;
     }
-    for one in written.iter().filter(|one| !is_single_command(one.new)) {
+    for one in written
+        .iter()
+        .filter(|one| one.old.is_some() || !is_single_command(one.new))
+    {
         let Some(novelty) = novelty(change, one) else {
             continue;
         };

@@ -3,7 +3,7 @@
 use super::Origin;
 use super::access::reserved_volumes;
 use model::{AccessRole, ContainerSpec, Labels, ServiceSpec};
-use spec::{CONFINED, is_confined, is_privileged};
+use spec::{CONFINED, LabelOptions, OWN_TUNNEL, is_confined, is_own_tunnel, is_privileged};
 use state::View;
 
 /// Sets the mark by the role and the stored spec alone. Scaling or restarting a service leaves the mark as it is, whoever asks.
@@ -17,8 +17,27 @@ pub fn mark(role: AccessRole, spec: &mut ServiceSpec, old: Option<&ServiceSpec>)
         (_, None) => true,
     };
     if confined {
-        spec.labels.insert(CONFINED.to_owned(), "true".to_owned());
+        confine(role, spec, old);
     }
+}
+
+/// An administrator's tunnel stays the administrator's, whoever changes it.
+fn confine(role: AccessRole, spec: &mut ServiceSpec, old: Option<&ServiceSpec>) {
+    let is_own = match old.filter(|old| LabelOptions::checked(&old.labels).is_tunnel) {
+        Some(tunnel) => is_own_tunnel(&tunnel.labels),
+        None => role < AccessRole::Admin,
+    };
+    let value = if is_own && LabelOptions::checked(&spec.labels).is_tunnel {
+        OWN_TUNNEL
+    } else {
+        "true"
+    };
+    spec.labels.insert(CONFINED.to_owned(), value.to_owned());
+}
+
+/// True if a spec from a file has taken over settings that the role `deploy` may have made. That role can't write them without the mark.
+pub fn keeps_foreign_settings(old: &ServiceSpec, new: &ServiceSpec) -> bool {
+    is_confined(&old.labels) && spec::owner_settings::overrides_definition(new)
 }
 
 /// Sets the mark of a spec that an administrator deploys from another user's version: as if that user had sent it. A new definition that needs
@@ -28,8 +47,9 @@ pub fn mark_stored(view: &View, origin: &Origin, spec: &mut ServiceSpec, old: Op
     let needs_reserved = is_privileged(&spec.task_template, &spec.labels)
         || super::board_access::defines_device(spec)
         || !reserved_volumes(view, origin, spec).is_empty();
-    if !needs_reserved || old.is_some_and(|old| !redefines(old, spec)) {
-        mark(AccessRole::Deploy, spec, old);
+    let unchanged = old.filter(|old| !redefines(old, spec));
+    if unchanged.map_or(!needs_reserved, |old| is_confined(&old.labels)) {
+        confine(origin.role, spec, old);
     }
 }
 

@@ -7,7 +7,7 @@
 //! exposure   more people, or less proof
 //! access     more of the board, or of the cluster's secrets   board_access: what a spec asks for; mark: what boards enforce
 //! ```
-//! `controlapi` applies it to the transactions of requests, and the planner to automatic updates.
+//! `controlapi` applies it to the transactions of requests, and the planner to updates of images.
 
 mod access;
 mod board_access;
@@ -19,7 +19,7 @@ mod mark;
 mod secrets;
 
 pub use access::secret_refusal;
-pub use mark::{mark, mark_stored};
+pub use mark::{keeps_foreign_settings, mark, mark_stored};
 
 use crate::Reports;
 use management::{Consequence, ConsequenceKind, DeploymentRemark, Verdict};
@@ -62,7 +62,7 @@ pub enum Way {
     Docker,
     /// A version of an app.
     Deployment(Provenance),
-    /// An automatic update, with the paths that only the new image declares as volumes.
+    /// An update to the newer image of a tag, with the paths that only the new image declares as volumes.
     Automatic(Vec<String>),
     /// A step of an operation. Its specs derive from specs that have passed the review.
     Cluster,
@@ -122,7 +122,7 @@ pub fn review(change: &Proposal<'_>, now: Timestamp, rng: &mut impl Rng) -> Revi
     review
 }
 
-/// The first question that an automatic update of a service to this image would raise.
+/// The first question that an update of a service to this image would raise.
 pub(crate) fn question_of_update(
     view: &View,
     reports: &Reports,
@@ -151,13 +151,12 @@ pub(crate) fn question_of_update(
 impl<'a> Proposal<'a> {
     fn apply_rules(&self) -> Review {
         let written = self.written();
-        let is_stored = self
-            .provenance()
-            .is_some_and(|file| file.is_stored || file.foreign_version.is_some());
+        let note = written.iter().find_map(|one| self.author_note(one));
+        let is_stored = note.is_some() || self.provenance().is_some_and(|file| file.is_stored);
         let mut exposed =
             exposure::consequences(self.before, self.after, self.app, self.origin.role, is_stored);
         for one in exposed.iter_mut().filter(|one| one.verdict == Verdict::Question) {
-            one.text.push_str(&self.author_note());
+            one.text.push_str(note.as_deref().unwrap_or_default());
         }
         let mut review = Review {
             consequences: data::consequences(self, &written),
@@ -189,9 +188,14 @@ impl<'a> Proposal<'a> {
         all
     }
 
-    /// Compose creates a container under a temporary name, before it removes the container that had this place in the project.
+    /// Compose creates a container under a temporary name, before it removes the container that had this place in the project. The page
+    /// does the same under the name `NAME-new`.
     fn recreated_by(&self, new: &Service) -> Option<&'a Service> {
-        let place = place_in_project(new)?;
+        let Some(place) = place_in_project(new) else {
+            let old: &Service = self.before.service_named(new.spec.name.strip_suffix("-new")?)?;
+            let shares_data = !existing_data::data_of(old).is_disjoint(&existing_data::data_of(new));
+            return (old.standalone.is_some() && new.standalone.is_some() && shares_data).then_some(old);
+        };
         self.before
             .members_of(self.app)
             .find(|old| place_in_project(old) == Some(place))
@@ -204,12 +208,19 @@ impl<'a> Proposal<'a> {
         }
     }
 
-    /// The end of a question that names the author of a foreign version; else empty.
-    fn author_note(&self) -> String {
-        let version = self.provenance().and_then(|file| file.foreign_version.as_ref());
-        version
-            .map(|version| format!(". This deployment builds on {version}"))
-            .unwrap_or_default()
+    /// The end of a question, if a lesser role may have a part in a service that an administrator deploys.
+    fn author_note(&self, one: &Written<'_>) -> Option<String> {
+        let settings = || {
+            let old = one
+                .old
+                .filter(|old| keeps_foreign_settings(&old.spec, &one.new.spec))?;
+            Some(format!(
+                "settings of {} that the role deploy may have made",
+                old.spec.name
+            ))
+        };
+        let source = self.provenance()?.foreign_version.clone().or_else(settings)?;
+        Some(format!(". This deployment builds on {source}"))
     }
 }
 

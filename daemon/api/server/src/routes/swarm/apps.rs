@@ -93,12 +93,14 @@ async fn remove(
         .into());
     }
     // The planner removes the services, in transactions that no longer have a role to review.
-    let has_tunnel = services
-        .iter()
-        .any(|service| spec::is_tunnel(service) && app_removal::is_member(service, &app));
+    let has_tunnel = services.iter().any(|service| {
+        spec::is_tunnel(service)
+            && !spec::is_own_tunnel(&service.spec.labels)
+            && app_removal::is_member(service, &app)
+    });
     if has_tunnel && client.role < AccessRole::Admin {
         return Err(Error::Forbidden(format!(
-            "access denied: {app} has a tunnel, whose label keeps private routes closed. Removing it needs the role admin, and you have \
+            "access denied: {app} has an administrator's tunnel, whose label keeps private routes closed. Removing it needs the role admin, and you have \
              the role {}",
             client.role
         ))

@@ -108,7 +108,13 @@ async fn request(
     version_id: String,
     deployment: Deployment,
 ) -> Result<Request, Error> {
-    let origin = origin::with_volumes(state, client).await?;
+    // A board that has just failed delays the list of volumes. A new service may follow a removed service that had volumes.
+    let needs_volumes =
+        |one: &DeployedService| one.replaces.is_none() || one.spec.task_template.volumes().next().is_some();
+    let origin = match deployment.services.iter().any(needs_volumes) {
+        true => origin::with_volumes(state, client).await?,
+        false => origin::of_service(state, client, None).await?,
+    };
     let mut resolved = deployments::Deployment {
         version: (version_id, deployment.version),
         secrets: with_ids(deployment.secrets),

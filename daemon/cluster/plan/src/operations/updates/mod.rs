@@ -131,6 +131,10 @@ fn status(draft: &Draft<'_>, service: &Service) -> ImageUpdateStatus {
         state,
         reason,
         operation: readiness::operation_of(draft, &service.id).map(|operation| operation.id.clone()),
+        warning: updates
+            .newer
+            .as_ref()
+            .and_then(|newer| readiness::question(draft, service, newer)),
         check: record::check(draft, service).cloned(),
         updates,
     }

@@ -129,7 +129,7 @@ fn of_confirmed(
 }
 
 /// The review's question about the update, which only a user can answer.
-fn question(draft: &Draft<'_>, service: &Service, newer: &NewerImage) -> Option<String> {
+pub(super) fn question(draft: &Draft<'_>, service: &Service, newer: &NewerImage) -> Option<String> {
     let (tag, _) = tag_and_digest(service.spec.image())?;
     let image = format!("{tag}@{}", newer.digest);
     let new_volumes = record::check(draft, service)?
