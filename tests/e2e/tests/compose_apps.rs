@@ -329,17 +329,19 @@ fn a_ready_app_keeps_its_password(shop: &Project<'_>) -> Result<()> {
 
 fn edits_stay_until_an_upgrade(shop: &Project<'_>) -> Result<()> {
     let file = || shop.app("show mosquitto --file").ok();
-    // The stand-in can't run the broker, nor its hook for backups.
-    let edited = "services: {mosquitto: {image: alpine, init: true, command: sleep 100000, ports: ['${PORT}:1883'], volumes: ['data:/mosquitto/data']}}\n\
+    // The stand-in can't run the broker, nor its hook for backups. With another image here, the upgrade brings a new one.
+    let edited = "services: {mosquitto: {image: busybox, init: true, command: sleep 100000, ports: ['${PORT}:1883'], volumes: ['data:/mosquitto/data']}}\n\
                   volumes: {data: }";
     shop.write("other.yaml", edited)?;
     shop.app("deploy mosquitto --file other.yaml").ok()?;
     shop.app("install mosquitto --env PORT=1885").ok()?;
-    let upgrade = "install mosquitto --upgrade --yes --detach";
+    shop.inside("mosquitto_mosquitto", "echo retained >/mosquitto/data/messages")?;
+    let upgrade = "install mosquitto --upgrade --yes";
     contains(&shop.app(upgrade).fails()?, "nothing was upgraded")?;
     ensure!(file()? == edited);
     Repository::init(shop.lab, shop.board)?;
-    shop.app(upgrade).ok()?;
+    contains(&shop.app(upgrade).fails()?, "version 5 of mosquitto was undone")?;
+    ensure!(file()? == edited);
     contains(&bramble(shop.board, &["backup", "ls"]).ok()?, "mosquitto_data")?;
-    contains(&file()?, "eclipse-mosquitto")
+    contains(&shop.app("show mosquitto 5 --file").ok()?, "eclipse-mosquitto")
 }
