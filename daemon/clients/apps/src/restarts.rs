@@ -56,10 +56,11 @@ fn stop_first(service: &mut ServiceSpec) -> Option<String> {
         .labels
         .get(spec::SHARED_VOLUMES_LABEL)
         .is_some_and(|value| value == "true");
+    let is_cache = spec::LabelOptions::checked(&service.labels).volume_affinity == Some(false);
     let data = spec::data_places(service)
         .into_values()
-        .next()
-        .filter(|_| !is_shared)?;
+        .find(|source| !source.contains(".Task.ID") && !source.contains(".Task.Name"))
+        .filter(|_| !is_shared && !is_cache)?;
     let mut has_changed = false;
     for config in service
         .update_config
