@@ -119,7 +119,7 @@ impl Check {
             .iter()
             .any(|service| !spec::data_places(&service.spec).is_empty());
         if earlier.is_some() && has_data && services.iter().any(|service| is_changed(&service.spec)) {
-            let text = "The images go back, but the data does not. If a newer image has migrated it, restore a backup too.";
+            let text = "The images go back, but the data does not. If a newer image has migrated it, first stop the app and restore a backup from before that image.";
             self.problems.push(Problem::new(Severity::Warning, None, text));
         }
     }

@@ -428,6 +428,20 @@ fn a_new_image_runs_as_an_update_unless_docker_has_no_backups() {
 }
 
 #[test]
+fn dockers_rollback_starts_at_once_and_going_forth_again_is_an_update() {
+    let mut shop = Shop::new();
+    shop.submit(shop.update(Admin, db("release=2"), SpecSource::Given))
+        .unwrap();
+    shop.add_secret("bramble-backup");
+    for updates in [0, 1] {
+        let rollback = shop.update(Admin, db(""), SpecSource::Previous);
+        assert_eq!(shop.verdicts(rollback.clone())[0].0, NewImage);
+        shop.submit(rollback).unwrap();
+        assert_eq!(shop.0.operations().count(), updates);
+    }
+}
+
+#[test]
 fn a_renamed_service_is_compared_with_its_predecessor() {
     let shop = Shop::new();
     for (change, expected) in [

@@ -3,7 +3,7 @@
 use super::existing_data::data_of;
 use super::{Proposal, Review, Written};
 use management::{ConsequenceKind, Verdict};
-use model::{BackupPlace, Reference, Service, Timestamp, first_names};
+use model::{BackupPlace, Reference, Service, Timestamp, UpdateState, first_names};
 use rand::Rng;
 use spec::{LabelOptions, UpdateBackup};
 use std::collections::BTreeSet;
@@ -43,7 +43,7 @@ pub(super) fn add<'a>(change: &Proposal<'a>, written: &[Written<'a>], review: &m
                 first_names(&data)
             ),
         };
-        let (verdict, text) = match obstacle(change, one.new, novelty) {
+        let (verdict, text) = match obstacle(change, one, novelty) {
             None => (Verdict::Update, risk),
             Some(reason) => (
                 Verdict::Caution,
@@ -64,8 +64,21 @@ fn is_single_command(member: &Service) -> bool {
     member.standalone.is_some() && !super::data::keeps_running(member) && words.next().is_some()
 }
 
+/// True of `docker service rollback`, unless it undoes a rollback. As an update, it would make the migrated data the last backup, and return
+/// to the unwanted image before the user could restore the earlier data.
+fn undoes_update(one: &Written<'_>) -> bool {
+    let is_rolled_back = |service: &Service| {
+        matches!(
+            service.update_status.as_ref().map(|status| status.state),
+            Some(UpdateState::RollbackStarted | UpdateState::RollbackPaused | UpdateState::RollbackCompleted)
+        )
+    };
+    is_rolled_back(one.new) && !one.old.is_some_and(is_rolled_back)
+}
+
 /// The reason why a change by Docker's routes keeps Swarm's behaviour.
-fn obstacle(change: &Proposal<'_>, new: &Service, novelty: Novelty) -> Option<&'static str> {
+fn obstacle(change: &Proposal<'_>, one: &Written<'_>, novelty: Novelty) -> Option<&'static str> {
+    let new = one.new;
     if change.provenance().is_some() {
         None
     } else if new.standalone.is_some() {
@@ -74,6 +87,10 @@ fn obstacle(change: &Proposal<'_>, new: &Service, novelty: Novelty) -> Option<&'
         Some("the service has the label bramble.update.backup=none")
     } else if change.before.backup_place(BackupPlace::First).is_none() {
         Some(SET_UP)
+    } else if undoes_update(one) {
+        Some(
+            "a rollback starts at once. If that image can't read the data, restore the backup from before the update",
+        )
     } else {
         (novelty == Novelty::Possible)
             .then_some("only bramble app deploy remembers the images of removed services")

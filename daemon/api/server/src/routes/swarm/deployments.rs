@@ -56,12 +56,20 @@ async fn check_service(
     services::normalize(&mut spec);
     let origin = origin::of_service(&state, &client, Some(&spec)).await?;
     let view = state.backend.view().await?;
+    // The page asks about a rollback by sending the previous spec.
+    let current = replaces.as_ref().and_then(|seen| view.service(seen.id.as_str()));
+    let source = match current {
+        Some(old) if old.previous_spec.as_ref() == Some(&spec) && old.spec.image() != spec.image() => {
+            SpecSource::Previous
+        }
+        _ => SpecSource::Given,
+    };
     let asked = Box::new(ServiceRequest {
         origin,
         ..spec.into()
     });
     let request = match replaces {
-        Some(seen) => Request::UpdateService(seen.id, seen.version, asked, SpecSource::Given),
+        Some(seen) => Request::UpdateService(seen.id, seen.version, asked, source),
         None => Request::CreateService(asked),
     };
     Ok(Json(view.review(request, &mut rand::rng())))
