@@ -136,6 +136,28 @@ pub struct AppFailure {
 }
 
 impl AppFailure {
+    /// A sentence, with a leading blank, that names the other apps whose files a restore replaces; empty if there are none.
+    pub fn sharing_note(&self, app: &str, services: &[crate::Service]) -> String {
+        let users = services.iter().filter(|service| {
+            let template = &service.spec.task_template;
+            service.app() != app
+                && self
+                    .snapshots
+                    .iter()
+                    .any(|one| template.mounts_volume(&one.volume))
+        });
+        let mut others: Vec<String> = users.map(|service| service.app().to_owned()).collect();
+        others.sort();
+        others.dedup();
+        match others.is_empty() {
+            true => String::new(),
+            false => format!(
+                " The restore also replaces the files that {app} shares with {}.",
+                crate::first_names(&others)
+            ),
+        }
+    }
+
     /// The names of the volumes that have snapshots, sorted.
     pub fn volumes(&self) -> Vec<String> {
         let names: BTreeSet<&String> = self.snapshots.iter().map(|one| &one.volume).collect();

@@ -159,7 +159,10 @@ fn a_rollback_brings_the_image_back(project: &Project<'_>) -> Result<()> {
     project.app("rollback notes").ok()?;
     contains(&project.inside(SERVICE, "echo $RELEASE")?, "1")?;
     // No registry has an imported image.
-    bramble(project.board, &["app", "update", APP]).fails()?;
+    contains(
+        &bramble(project.board, &["app", "update", APP]).fails()?,
+        &format!("checking {SERVICE} for a newer image failed"),
+    )?;
     remove(project, "--forget")
 }
 

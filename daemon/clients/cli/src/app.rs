@@ -291,9 +291,18 @@ async fn restore(api_client: &ApiClient, service: &str, is_confirmed: bool) -> a
     let failure = app.updates.failure.with_context(missing)?;
     let time = failure.snapshots.iter().map(|one| one.time).min();
     let (time, volumes) = (time.with_context(missing)?, failure.volumes());
+    let services: Vec<Service> = api_client.get("/services").await?;
+    let own = services
+        .iter()
+        .find(|one| one.id == app.id)
+        .map_or(service, Service::app);
+    let others = failure.sharing_note(own, &services);
+    if is_confirmed && !others.is_empty() {
+        eprintln!("warning:{others}");
+    }
     if !is_confirmed {
         confirm(&format!(
-            "All changes to {} since {} will be lost. Services that use these volumes stop meanwhile. Continue?",
+            "All changes to {} since {} will be lost. Services that use these volumes stop meanwhile.{others} Continue?",
             volumes.join(", "),
             time.strftime("%Y-%m-%d %H:%M:%S UTC")
         ))?;

@@ -43,8 +43,14 @@ async fn check_updates(context: &Context, app: &str) -> Result<Reply, Error> {
     for service in services
         .iter()
         .filter(|service| service.app() == app && !service.spec.is_job())
+        .filter(|service| {
+            service
+                .spec
+                .labels
+                .get(model::UPDATE_LABEL)
+                .is_none_or(|mode| mode != "off")
+        })
     {
-        Box::pin(super::service::follow_tag(engine, service)).await?;
         let status = engine.call(api::check_image(service.id.as_str())).await?;
         if let Some(error) = status.check.and_then(|check| check.error) {
             return Err(Error::Unavailable(format!(
@@ -56,7 +62,7 @@ async fn check_updates(context: &Context, app: &str) -> Result<Reply, Error> {
     }
     Ok(match has_newer {
         true => format!("{app} has an update.").into(),
-        false => format!("No update of {app} was found. The cluster keeps looking.").into(),
+        false => format!("No update of {app} was found.").into(),
     })
 }
 

@@ -163,22 +163,6 @@ async fn set_image(engine: &ApiClient, path: &str, form: &Fields) -> Result<Repl
     }
 }
 
-/// Has a service tell of newer images from now on, unless it has a policy for them.
-pub(super) async fn follow_tag(engine: &ApiClient, service: &Service) -> Result<(), Error> {
-    if service.spec.labels.contains_key(UPDATE_LABEL) {
-        return Ok(());
-    }
-    let notify = SpecChange::Label(UPDATE_LABEL, Some("notify".to_owned()));
-    Box::pin(change_service(
-        engine,
-        &format!("/services/{}", service.id),
-        &notify,
-        None,
-    ))
-    .await
-    .map(drop)
-}
-
 /// Has the leader review a change, and then asks the user or makes the change. Only the reviewed version of the service is changed.
 async fn change_service(
     engine: &ApiClient,

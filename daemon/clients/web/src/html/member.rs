@@ -124,11 +124,12 @@ pub(super) fn update(view: &View<'_>, service: &Service) -> Markup {
         @if let Some(failure) = &updates.failure {
             @let hidden = [("digest", failure.digest.as_str())];
             @if let Some(time) = failure.snapshots.iter().map(|one| one.time).min() {
-                @let means = format!("All changes to {} since {} are lost. The services stop meanwhile.", failure.volumes().join(", "), view.time(time));
+                @let others = failure.sharing_note(service.app(), &view.state.services);
+                @let means = format!("All changes to {} since {} are lost. The services stop meanwhile.{others}", failure.volumes().join(", "), view.time(time));
                 (Target(&to, &hidden).confirm(&format!("restore-{}", service.id), &means, ("restore", "Restore the data from before the update")))
             }
             (Target(&to, &hidden).buttons(&format!("dismiss-{}", service.id), &[("dismiss", "Keep the data, and clear the warning")]))
-        } @else if let Some(newer) = &updates.newer {
+        } @else if let Some(newer) = updates.newer.as_ref().filter(|newer| newer.replaces == service.spec.image()) {
             @let label = format!("Install the newer image {}", short_digest(&newer.digest));
             (Target(&to, &[("digest", &newer.digest)]).buttons(&format!("install-{}", service.id), &[("install", &label)]))
         }
