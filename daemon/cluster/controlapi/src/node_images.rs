@@ -6,10 +6,14 @@ use state::View;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The images and volumes that the cluster's services refer to.
+/// The images and volumes that the cluster's services refer to, also those that an update may go back to.
 pub fn references(view: &View) -> ServiceReferences {
     let nodes: Vec<&Node> = view.nodes().map(|node| &**node).collect();
-    ServiceReferences::of(view.services().map(|service| &**service), &nodes)
+    let changes = view.operations().filter_map(|operation| operation.change());
+    let earlier = changes
+        .flat_map(|change| &change.services)
+        .filter_map(|member| member.previous.as_deref());
+    ServiceReferences::of(view.services().map(|service| &**service).chain(earlier), &nodes)
 }
 
 /// Names of images that run on other nodes with a replicated volume of which this node has a copy: if theirs is lost, it takes over.

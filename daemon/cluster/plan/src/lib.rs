@@ -60,7 +60,7 @@ pub use local_volumes::{DataWait, data_waits};
 pub use operations::{
     GuardOptions, Protection, RecoveryInput, RecoveryWay, RehearsalCopy, RestoringBoard, check_operation,
     complete_recovery, equal_operation, guard_change, image_update, image_updates, join_updates,
-    place_volumes, prepare_recovery, protection, rehearsal_copy, volumes_saved_by,
+    place_volumes, prepare_recovery, protection, rehearsal_copy, served_services, volumes_saved_by,
 };
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;

@@ -30,6 +30,9 @@ fn an_earlier_releases_app_gets_its_object_without_a_restart_once_the_standby_is
     home.simulated.edit_node(3, |node| {
         (node.membership.standby_id, node.description.protocol) = (Some(7), Some(Protocol::V2))
     });
+    // The earlier release had no such object.
+    let object = management::App::clone(home.simulated.view.app(APP).unwrap());
+    home.simulated.commit(Transaction::new().remove(object));
     [9, 10].into_iter().for_each(|number| store_version(home, number));
     assert!(home.simulated.view.format() < Format::Apps);
     assert!(home.wish(AppWish::Stop).unwrap_err().contains("older release"));
@@ -88,7 +91,12 @@ fn a_stopped_app_runs_nothing_and_has_no_conditions_and_its_job_does_not_run_aga
     assert_eq!((db, web, home.running("shop_all").len()), (3, 3, 3));
     let runs = home.simulated.tasks(&"shop_once".into());
     assert!(matches!(&runs[..], [only] if only.id == job), "{runs:?}");
-    assert!(home.simulated.view.app(APP).is_none());
+    assert!(
+        home.simulated
+            .view
+            .app(APP)
+            .is_none_or(|app| app.spec == management::AppSpec::default())
+    );
 }
 
 #[test]

@@ -61,9 +61,9 @@ pub(crate) fn up_since(draft: &Draft<'_>, service: &Service) -> Option<Timestamp
         let running = slot
             .wanted()
             .rfind(|task| task.status.state == TaskState::Running);
-        let done = slot
-            .newest()
-            .filter(|task| task.status.state == TaskState::Complete && slot.stays_stopped());
+        let done = slot.newest().filter(|task| {
+            task.has_finished() || task.status.state == TaskState::Complete && slot.stays_stopped()
+        });
         let task = running.or(done).filter(|task| !is_dirty(draft, service, task))?;
         Some(task.status.timestamp)
     };

@@ -2,7 +2,8 @@
 
 use crate::draft::Draft;
 use management::{App, AppImage};
-use model::{Service, Task};
+use model::{BackupPlace, Service, Task};
+use state::Format;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -31,11 +32,19 @@ pub(crate) fn of_service(service: &Service) -> AppImage {
     }
 }
 
-/// An app that never had a version remembers nothing.
+/// True if the docker command's changes run as updates. Only then do stacks without a version remember their images.
+pub(super) fn guards_stacks(draft: &Draft<'_>) -> bool {
+    draft.backup_secret(BackupPlace::First).is_some() && draft.manager_before(Format::Claims).is_none()
+}
+
+pub(super) fn is_stack_with_data(members: &[Arc<Service>]) -> bool {
+    members
+        .iter()
+        .any(|one| one.standalone.is_none() && one.spec.stack().is_some() && !of_service(one).data.is_empty())
+}
+
+/// The images that an app is to remember.
 pub(super) fn current(draft: &Draft<'_>, app: &App, services: &[Arc<Service>]) -> Vec<AppImage> {
-    if app.deployed.is_none() && app.images.is_empty() {
-        return Vec::new();
-    }
     let exists = |name: &str| draft.local_volume(name).is_some() || draft.volume_named(name).is_some();
     let all = merged(
         &app.images,

@@ -17,7 +17,7 @@ pub(crate) use status::{lost_boards, status};
 use crate::board_constraints;
 use crate::draft::Draft;
 use management::{App, AppSpec, AppVersion};
-use model::Service;
+use model::{Meta, Service};
 use state::Format;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,18 +37,31 @@ pub(crate) fn all(draft: &Draft<'_>) -> BTreeMap<String, Vec<Arc<Service>>> {
 pub(crate) fn apply(draft: &mut Draft<'_>) {
     let mut versions = draft.newest_versions();
     let stored = draft.apps().map(|app| app.name.clone());
-    let names: BTreeSet<String> = stored.chain(versions.keys().cloned()).collect();
-    if names.is_empty() || draft.manager_before(Format::Apps).is_some() {
+    let mut names: BTreeSet<String> = stored.chain(versions.keys().cloned()).collect();
+    let guards_stacks = images::guards_stacks(draft);
+    if names.is_empty() && !guards_stacks || draft.manager_before(Format::Apps).is_some() {
         return;
     }
-    let configs = draft.stored_versions();
+    let mut apps = all(draft);
+    let stacks = apps
+        .iter()
+        .filter(|(_, members)| guards_stacks && images::is_stack_with_data(members));
+    names.extend(stacks.map(|(name, _)| name.clone()));
+    let mut configs: BTreeMap<&str, BTreeMap<u32, &Meta>> = BTreeMap::new();
+    for (app, version, meta) in draft.stored_versions() {
+        configs.entry(app).or_default().insert(version.number, meta);
+    }
     for name in names {
-        let mut members = draft.members_of(&name);
+        let mut members = apps.remove(&name).unwrap_or_default();
         let mut app = current(draft, &name, versions.remove(&name), &members);
         members.retain(|member| member.standalone.is_none());
-        app.images = images::current(draft, &app, &members);
-        let own = configs.iter().filter(|(app, ..)| *app == name);
-        let own: BTreeMap<_, _> = own.map(|(_, version, meta)| (version.number, *meta)).collect();
+        if app.deployed.is_some()
+            || !app.images.is_empty()
+            || guards_stacks && images::is_stack_with_data(&members)
+        {
+            app.images = images::current(draft, &app, &members);
+        }
+        let own = configs.remove(name.as_str()).unwrap_or_default();
         outcomes::apply(draft, &mut app, &own, &members);
         draft.set_app(app);
     }

@@ -1,7 +1,7 @@
 //! The outcomes of an app's versions. Only the newest version is judged; an update that goes back records its versions itself.
 
 use super::health;
-use crate::draft::{Draft, Subject};
+use crate::draft::Draft;
 use jiff::SignedDuration;
 use management::{App, VersionOutcome};
 use model::{Meta, Service, UpdateState};
@@ -63,12 +63,10 @@ pub(super) fn apply(
     };
     if services.iter().any(has_ended_badly) {
         record(app, number, false);
-    } else if !known.has_run {
-        // Changes of tasks don't make apps due.
-        draft.retry(Subject::Apps);
-        if let Some(has_run) = verdict(draft, services, known.number == number) {
-            record(app, number, has_run);
-        }
+    } else if !known.has_run
+        && let Some(has_run) = verdict(draft, services, known.number == number)
+    {
+        record(app, number, has_run);
     }
 }
 

@@ -23,7 +23,7 @@ mod writers;
 pub use address_index::Holders;
 pub use agenda::Subject;
 pub use cache::PlanCache;
-pub use objects::{Draft, HostState, MAX_NEW_TASKS, takes_tasks};
+pub use objects::{Draft, HostState, MAX_NEW_TASKS, running_services, takes_tasks};
 pub use parts::{Limits, Part, parts};
 pub use reason::{Cause, Reason};
 pub use reports::{NodeReport, NodeVolumes, Reports, StepReport, UNREACHABLE_LIMIT};

@@ -12,6 +12,8 @@ mod holds;
 mod settings;
 mod tasks;
 
+pub use holds::running_services;
+
 pub use edits::MAX_NEW_TASKS;
 
 use crate::draft::time::{SKEW, after, wait};
@@ -90,7 +92,7 @@ impl<'a> Draft<'a> {
         now: Timestamp,
         rng: &'a mut dyn Rng,
     ) -> Self {
-        cache.catch_up(view, &holds::running_services(view), reports, now);
+        cache.catch_up(view, &running_services(view), reports, now);
         Self::with_cache(cache, view, reports, now, rng)
     }
 
@@ -222,13 +224,18 @@ impl<'a> Draft<'a> {
         self.cache.label_options.get(service).cloned().unwrap_or_default()
     }
 
-    /// The services that follow their image's tag.
+    /// The services that follow their image's tag, or whose tag was checked.
     pub fn updated_services(&self) -> Vec<Arc<Service>> {
         let all = self.cache.label_options.iter();
         let followers = all.filter(|(_, options)| options.update.is_on());
-        followers
-            .filter_map(|(id, _)| self.service(id).cloned())
-            .collect()
+        let followers = followers.filter_map(|(id, _)| self.service(id));
+        // A user may ask for the check of a service without the label.
+        let checked = self.reports.image_checks.keys().filter_map(|id| self.service(id));
+        let checked = checked.filter(|service| {
+            !service.spec.labels.contains_key(model::UPDATE_LABEL)
+                && model::tag_and_digest(service.spec.image()).is_some()
+        });
+        followers.chain(checked).cloned().collect()
     }
 
     /// The services that share another service's network.

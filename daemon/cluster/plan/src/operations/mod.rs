@@ -38,6 +38,7 @@ pub use rehearsals::{RehearsalCopy, rehearsal_copy};
 pub(crate) use updates::update_of_app;
 pub use updates::{
     GuardOptions, Protection, guard_change, image_update, image_updates, join_updates, protection,
+    served_services,
 };
 
 use crate::draft::{Draft, Subject};

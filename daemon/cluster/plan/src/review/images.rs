@@ -92,8 +92,7 @@ fn obstacle(change: &Proposal<'_>, one: &Written<'_>, novelty: Novelty) -> Optio
             "a rollback starts at once. If that image can't read the data, restore the backup from before the update",
         )
     } else {
-        (novelty == Novelty::Possible)
-            .then_some("only bramble app deploy remembers the images of removed services")
+        (novelty == Novelty::Possible).then_some("the image of the removed service was not recorded")
     }
 }
 

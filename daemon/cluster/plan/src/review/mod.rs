@@ -11,6 +11,7 @@
 
 mod access;
 mod board_access;
+pub(crate) mod closed;
 mod data;
 mod existing_data;
 mod exposure;

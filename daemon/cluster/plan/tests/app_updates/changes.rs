@@ -479,6 +479,132 @@ fn the_way_back_leaves_a_route_to_its_new_owner() {
     );
 }
 
+#[test]
+fn a_renamed_service_is_served_during_the_hold_and_keeps_a_new_sign_in() {
+    let route = "label:bramble.route=shop.local";
+    let mut site = Site::shop(&[&format!("{OLD} {route}")]);
+    site.hold(&[&format!(
+        "server image=crash:1 mount=rows {route} label:bramble.sign_in=true"
+    )]);
+    for seconds in [0, 120] {
+        site.release(seconds);
+        let served = bramble_plan::served_services(&site.simulated.view);
+        let guards = served.values().map(|one| {
+            (
+                one.spec.name.as_str(),
+                one.spec.labels.contains_key("bramble.sign_in"),
+            )
+        });
+        assert_eq!(Vec::from_iter(guards), [("db", true)]);
+    }
+    assert_eq!(site.states(), [Failed]);
+}
+
+#[test]
+fn the_way_back_does_without_a_taken_port_and_a_removed_secret() {
+    let mut site = Site::shop(&[&format!("{OLD} host-port=81")]);
+    let mut db = site.simulated.service("db").unwrap();
+    db.spec.task_template.container_spec.as_mut().unwrap().secrets = Some(vec![model::SecretReference {
+        secret_id: "removed".into(),
+        ..model::SecretReference::default()
+    }]);
+    site.simulated.commit(state::Transaction::new().update(db));
+    site.hold(&[BAD]);
+    spec::create(
+        &mut site.simulated,
+        "other",
+        &["replicas=0", "image=ok", "host-port=81"],
+    );
+    let mut other = site.simulated.service("other").unwrap();
+    other.spec.endpoint_spec.as_mut().unwrap().ports.as_mut().unwrap()[0].publish_mode =
+        Some(model::PublishMode::Ingress);
+    site.simulated.commit(state::Transaction::new().update(other));
+    site.release(50);
+    let back = site.simulated.service("db").unwrap().spec;
+    assert_eq!((&*site.programs(), back.ports().len()), ("db=ok:1", 0));
+    assert_eq!(
+        back.task_template.container_spec.unwrap().secrets,
+        Some(Vec::new())
+    );
+}
+
+#[test]
+fn the_data_can_be_restored_while_the_previous_image_crashes_on_it() {
+    let mut site = Site::shop(&[OLD]);
+    site.hold(&[BAD]);
+    site.release(3);
+    for _ in 0..60 {
+        site.pass(1);
+        if site.programs() == "db=ok:1" {
+            site.kill("db");
+        }
+    }
+    assert_eq!(
+        (site.states(), &*site.outcomes()),
+        (vec![Failed], "1 ran, 2 undone")
+    );
+    site.restore_offer();
+    assert_eq!(site.programs(), "db=ok:1");
+}
+
+#[test]
+fn a_change_waits_for_a_backup_or_a_restore_and_then_saves_the_data() {
+    for is_restore in [false, true] {
+        let mut site = Site::shop(&[OLD]);
+        site.deploy(&[BAD]);
+        site.pass(40);
+        let (service, failure) = (site.status().id, site.failure());
+        let volumes = failure.volumes();
+        (site.is_repository_hung, site.steps) = (true, Vec::new());
+        site.start(match is_restore {
+            true => OperationSpec::RestoreApp(RestoreApp {
+                service,
+                volumes,
+                digest: failure.digest,
+                ..RestoreApp::default()
+            }),
+            false => OperationSpec::Backup(Backup {
+                volumes,
+                ..Backup::default()
+            }),
+        });
+        site.pass(2);
+        site.hold(&[NEW]);
+        assert_eq!(site.programs(), "db=ok:1");
+        site.release(100);
+        assert_eq!(
+            (site.states(), &*site.programs()),
+            (vec![Failed, Done, Done], "db=ok:2")
+        );
+        assert!(site.steps[1].starts_with("save rows"), "{:?}", site.steps);
+    }
+}
+
+#[test]
+fn a_stack_without_versions_remembers_the_image_of_its_data() {
+    let mut site = Site::empty().with_backups();
+    spec::create(
+        &mut site.simulated,
+        "db",
+        &["stack=shop", "replicas=1", "image=crash:9999", "mount=rows"],
+    );
+    site.pass(20);
+    site.ask(Request::RemoveService("db".into(), Origin::admin(Way::Docker)));
+    site.pass(15);
+    for line in ["web image=web:1", BAD] {
+        let request = ServiceRequest {
+            origin: Origin::admin(Way::Docker),
+            ..spec_of(line).into()
+        };
+        site.ask(Request::CreateService(Box::new(request)));
+    }
+    site.pass(80);
+    assert_eq!(
+        (site.states(), &*site.programs()),
+        (vec![Failed], "db=crash:9999 web=web:1")
+    );
+}
+
 fn move_to(board: usize) -> OperationSpec {
     OperationSpec::MoveApp(MoveApp {
         app: APP.to_owned(),

@@ -9,7 +9,7 @@ use model::{
 };
 use plan::NodeReport;
 use spec::template::{TemplateBoard, fields, render};
-use state::View;
+use state::{Table, View};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -21,6 +21,8 @@ const MAX_HOSTNAME: usize = 64;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inputs {
     pub view: View,
+    /// They differ from the store's services while an update holds a change back.
+    pub services: Table<Service>,
     pub nodes: OrdMap<NodeId, NodeReport>,
     pub statuses: OrdMap<TaskId, TaskStatus>,
     /// The routing mesh's network. While tasks still end in a mesh that was removed, there may be another one.
@@ -112,7 +114,7 @@ impl Inputs {
                 address: held.address()?,
                 accepts_connections: runs(status) && task.desired_state <= TaskState::Complete,
                 targets: match self.ingress.as_ref() == Some(&held.network.id) {
-                    true => targets(&self.view, task),
+                    true => targets(&self.services, task),
                     false => Vec::new(),
                 },
             };
@@ -150,7 +152,7 @@ impl Inputs {
 
     /// A service in its networks.
     pub fn names(&self, id: &ServiceId) -> BTreeMap<NetworkId, NetworkService> {
-        let Some(service) = self.view.service(id) else {
+        let Some(service) = self.services.get(id) else {
             return BTreeMap::new();
         };
         let mut networks = aliases(&self.view, service);
@@ -176,7 +178,7 @@ impl Inputs {
             let mut tasks = self.view.tasks_of_service(id);
             service.standalone.is_none() || tasks.any(|task| runs(self.status(task)))
         };
-        let service = self.view.service(id).filter(|service| holds(service));
+        let service = self.services.get(id).filter(|service| holds(service));
         service
             .into_iter()
             .flat_map(|service| mesh_ports(service))
@@ -185,7 +187,7 @@ impl Inputs {
 
     /// A service's routes.
     pub fn routes(&self, id: &ServiceId) -> Vec<Route> {
-        let service = self.view.service(id);
+        let service = self.services.get(id);
         service.map_or_else(Vec::new, |service| spec::routes_of(service))
     }
 
@@ -200,8 +202,8 @@ impl Inputs {
 
 /// Ports of the mesh that lead elsewhere in a task than in those that its service has made since: its program listens where it
 /// did when it was made, until it is replaced.
-fn targets(view: &View, task: &Task) -> Vec<model::network_map::Target> {
-    let service = view.service(&task.service_id);
+fn targets(services: &Table<Service>, task: &Task) -> Vec<model::network_map::Target> {
+    let service = services.get(&task.service_id);
     let ports = service.into_iter().flat_map(|service| mesh_ports(service));
     let ports = ports.map(|(_, port)| port);
     let own = ports.map(|port| (target(&task.origin.ports, &port), port));

@@ -25,10 +25,11 @@ pub(super) fn settings_differ(old: &View, new: &View) -> bool {
 
 /// True while a service that was a tunnel may pass requests on. A removed service does so until its containers have stopped, and its clients
 /// must not count as the LAN meanwhile.
-pub(super) fn is_open_tunnel(view: &View, id: &ServiceId) -> bool {
-    match view.service(id) {
+pub(super) fn is_open_tunnel(inputs: &Inputs, id: &ServiceId) -> bool {
+    match inputs.services.get(id) {
         Some(service) => spec::is_tunnel(service),
-        None => view
+        None => inputs
+            .view
             .tasks_of_service(id)
             .any(|task| !task.status.state.is_final()),
     }
@@ -169,7 +170,11 @@ mod tests {
             let view = View::default()
                 .apply(1, state::Transaction::new().create(task))
                 .unwrap();
-            assert_eq!(is_open_tunnel(&view, &"gone".into()), is_open);
+            let inputs = Inputs {
+                view,
+                ..Inputs::default()
+            };
+            assert_eq!(is_open_tunnel(&inputs, &"gone".into()), is_open);
         }
     }
 }

@@ -101,6 +101,12 @@ impl Topology {
         };
         let new = Inputs {
             view: view.clone(),
+            services: match view.index() == old.view.index()
+                && Service::table(view).ptr_eq(Service::table(&old.view))
+            {
+                true => old.services.clone(),
+                false => plan::served_services(view),
+            },
             nodes: reports.nodes.clone(),
             statuses: reports.tasks.clone(),
             ingress: ingress.cloned(),
@@ -126,7 +132,11 @@ impl Topology {
                 routes if routes.is_empty() => next.routes.remove(id),
                 routes => next.routes.insert(id.clone(), Arc::new(routes)),
             };
-            if view.service(id).is_some_and(|service| spec::is_tunnel(service)) {
+            if new
+                .services
+                .get(id)
+                .is_some_and(|service| spec::is_tunnel(service))
+            {
                 next.tunnels.insert(id.clone());
             }
         }
@@ -136,7 +146,7 @@ impl Topology {
         next.tunnels = next
             .tunnels
             .iter()
-            .filter(|id| routing::is_open_tunnel(view, id))
+            .filter(|id| routing::is_open_tunnel(&new, id))
             .cloned()
             .collect();
         let has_tunnel = !next.tunnels.is_empty();
@@ -261,7 +271,7 @@ impl Stale {
     fn between(old: &Inputs, new: &Inputs) -> Self {
         let (mut stale, view) = (Self::default(), &new.view);
         if old.ingress != new.ingress {
-            stale.services.extend(view.services().map(|one| one.id.clone()));
+            stale.services.extend(new.services.keys().cloned());
             stale.tasks.extend(view.tasks().map(|one| one.id.clone()));
         }
         for (id, before, after) in changed(Node::table(&old.view), Node::table(view)) {
@@ -272,7 +282,7 @@ impl Stale {
         for (id, ..) in changed(&old.nodes, &new.nodes) {
             stale.add_node(view, id, old.is_unreachable(id) != new.is_unreachable(id));
         }
-        for (id, before, after) in changed(Service::table(&old.view), Service::table(view)) {
+        for (id, before, after) in changed(&old.services, &new.services) {
             stale.services.insert(id.clone());
             if before.map(|one| &one.endpoint.ports) != after.map(|one| &one.endpoint.ports) {
                 stale

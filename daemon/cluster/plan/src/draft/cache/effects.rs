@@ -2,7 +2,7 @@
 //!
 //! | change of | makes due |
 //! |---|---|
-//! | a task | its slot; if its load changed, its node's addresses; the volumes if it has mounts |
+//! | a task | its slot; if its load changed, its node's addresses; the volumes if it has mounts; apps until its app's version has run |
 //! | a service | all its slots; the volumes if it has mounts, follows its tag, or its app has rehearsals or saved anonymous volumes; apps if its app has an object |
 //! | an app, a config | apps; the slots of an app that stops or starts; the volumes if it has an unfinished restore, rehearsals or saved anonymous volumes |
 //! | a node or its report | the slots of its tasks, and its slot in each global service; networks, volumes, apps, rebalancing |
@@ -45,6 +45,13 @@ impl PlanCache {
             if has_mounts(&task.spec) {
                 self.mark(Subject::Volumes);
             }
+            let app = self
+                .services
+                .get(&task.service_id)
+                .and_then(|service| self.apps.get(service.app()));
+            if app.is_some_and(|app| awaits_outcome(app)) {
+                self.mark(Subject::Apps);
+            }
             // One task's verdict on the image counts for all.
             if had_rejections || self.tasks.rejected.has(&task.service_id) {
                 self.mark(Subject::Slots(task.service_id.clone()));
@@ -83,7 +90,9 @@ impl PlanCache {
     pub(in crate::draft) fn put_service(&mut self, id: &ServiceId, new: Option<Arc<Service>>) {
         let old = set(&mut self.services, id, &new);
         let options = new.as_ref().map(|new| LabelOptions::checked(&new.spec.labels));
-        if options.as_ref().is_some_and(|options| options.update.is_on()) {
+        if options.as_ref().is_some_and(|options| options.update.is_on())
+            || self.reports.image_checks.contains_key(id)
+        {
             self.mark(Subject::Volumes);
         }
         match options
@@ -260,6 +269,13 @@ impl PlanCache {
 /// All of a node that constraints and platforms can ask for.
 pub(super) fn traits(node: &Node) -> (&NodeSpec, &NodeDescription, &Membership, &Option<String>) {
     (&node.spec, &node.description, &node.membership, &node.status.addr)
+}
+
+fn awaits_outcome(app: &App) -> bool {
+    let has_run = |number: u32| app.outcomes.iter().any(|one| one.number == number && one.has_run);
+    app.deployed
+        .as_ref()
+        .is_some_and(|version| !has_run(version.number))
 }
 
 /// True of an app whose records depend on its members' specs.

@@ -12,7 +12,7 @@ use state::{Kind as _, Table, View};
 use std::sync::Arc;
 
 /// The services as the rules see them.
-pub(super) fn running_services(view: &View) -> Table<Service> {
+pub fn running_services(view: &View) -> Table<Service> {
     let mut all = Service::table(view).clone();
     let changes = view.operations().filter_map(|operation| operation.held_change());
     for member in changes.flat_map(|change| &change.services) {

@@ -13,7 +13,7 @@ mod saving;
 pub(super) mod update;
 mod watch;
 
-pub use change::{GuardOptions, Protection, guard_change, join_updates, protection};
+pub use change::{GuardOptions, Protection, guard_change, join_updates, protection, served_services};
 pub(super) use record::failure;
 
 use super::claims::{Claim, Resource};

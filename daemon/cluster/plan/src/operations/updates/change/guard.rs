@@ -88,8 +88,11 @@ fn obstacle(draft: &Draft<'_>, app: &str) -> Option<String> {
 }
 
 fn services_in(view: &View, app: &str) -> Vec<Arc<Service>> {
-    let all = view.services().filter(|service| service.standalone.is_none());
-    all.filter(|service| service.app() == app).cloned().collect()
+    let all = view
+        .members_of(app)
+        .filter(|service| service.standalone.is_none());
+    all.filter_map(|service| view.service(&service.id).cloned())
+        .collect()
 }
 
 /// Makes a transaction's changes of an app's services run as an update. Does nothing if there is a [`Protection::obstacle`].
@@ -348,7 +351,12 @@ fn carry_over(change: &mut AppChange, difference: &Difference<'_>) {
     if let (Some(previous), Some(old), Some(new)) = (previous, difference.old, difference.new)
         && old.spec.image() == new.spec.image()
     {
+        let labels = previous.spec.labels.clone();
         repeat_edit(&mut previous.spec, &old.spec, &new.spec);
+        // A label may need another that only the newer spec has.
+        if spec::LabelOptions::of_service(&previous.spec).is_err() {
+            previous.spec.labels = labels;
+        }
     }
 }
 

@@ -11,6 +11,7 @@ mod guard;
 mod way_back;
 
 pub use guard::{GuardOptions, Protection, guard_change, join_updates, protection};
+pub use way_back::served_services;
 
 use super::data::{self, Copies};
 use super::update::{self, MAX_PULLS, cancel, progress};

@@ -4,22 +4,22 @@ use super::super::update::set_image;
 use super::super::{record, watch};
 use super::services_of;
 use crate::apps::{images, outcomes};
-use crate::draft::Draft;
+use crate::draft::{Draft, running_services};
 use crate::operations::add_note;
 use crate::orchestrator::update::bump_version;
+use crate::review::closed;
 use management::{AppChange, AppImage, ChangedService, Operation, OperationSpec};
-use model::{AppFailure, AppSnapshot, ContainerSpec, Meta, PortConfig, Reference, Service, ServiceSpec};
-use spec::{ROUTE_LABEL, routes_of, touches_tasks};
-use state::View;
+use model::{AppFailure, AppSnapshot, Meta, PortConfig, Reference, Service, ServiceSpec};
+use spec::{is_confined, routes_of, touches_tasks};
+use state::{Table, View};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Gives the change's services their previous specs, removes the added services, and creates the removed services again.
 pub(super) fn go_back(draft: &mut Draft<'_>, operation: &mut Operation, change: &AppChange, error: &str) {
-    let was_removed = change.services.iter().all(|member| member.previous.is_none())
-        && services_of(draft, &change.app)
-            .iter()
-            .all(|one| change.member(&one.id).is_some());
-    let keeps_services = was_removed && !change.is_held;
+    let keeps_services = !change.is_held && is_reinstallation(draft, change);
+    let view = draft.stored_view();
+    let newest: Vec<&Service> = view.members_of(&change.app).collect();
     let others = draft
         .committed()
         .values()
@@ -46,6 +46,7 @@ pub(super) fn go_back(draft: &mut Draft<'_>, operation: &mut Operation, change: 
             add_note(&mut operation.status, note);
         }
         if let Some(back) = &mut back {
+            keep_closed(view, operation, back, &newest);
             let (whole, left) = (back.spec.clone(), left.map(|left| left.spec));
             yield_addresses(back, &others);
             replace_missing(draft, &mut back.spec, left.as_ref());
@@ -74,6 +75,59 @@ pub(super) fn go_back(draft: &mut Draft<'_>, operation: &mut Operation, change: 
         outcomes::record(&mut app, *number, false).is_undone = true;
     }
     draft.set_app(app);
+}
+
+/// True if the change only adds services to the data of removed services. The docker command creates a stack's services one by one.
+fn is_reinstallation(draft: &Draft<'_>, change: &AppChange) -> bool {
+    let (added, others): (Vec<_>, Vec<_>) = services_of(draft, &change.app)
+        .into_iter()
+        .partition(|one| change.member(&one.id).is_some());
+    let data = |all: &[Arc<Service>]| -> BTreeSet<String> {
+        all.iter().flat_map(|one| images::of_service(one).data).collect()
+    };
+    let is_known = |name: &String| {
+        change
+            .earlier_images
+            .iter()
+            .any(|image| image.data.contains(name))
+    };
+    change.services.iter().all(|member| member.previous.is_none())
+        && (others.is_empty()
+            || change.versions.is_empty() && data(&added).difference(&data(&others)).any(is_known))
+}
+
+fn keep_closed(view: &View, operation: &mut Operation, back: &mut Service, newest: &[&Service]) {
+    let whole = back.spec.clone();
+    closed::limit_access(view, back, newest);
+    closed::limit_exposure(back, newest);
+    if touches_tasks(&whole, &back.spec) {
+        bump_version(back);
+    }
+    if back.spec != whole {
+        let note = format!(
+            "{} goes back without the access or the entrances that the change has closed: to reopen them, deploy the earlier file",
+            whole.name
+        );
+        add_note(&mut operation.status, note);
+    }
+}
+
+/// The services whose names, ports and routes the boards serve. During a hold, these are the services that the app would go back to, as
+/// their tasks are running.
+pub fn served_services(view: &View) -> Table<Service> {
+    let mut all = running_services(view);
+    for change in view.operations().filter_map(|operation| operation.held_change()) {
+        let newest: Vec<&Service> = view.members_of(&change.app).collect();
+        let others = view.services().filter(|one| change.member(&one.id).is_none());
+        let others: Vec<Arc<Service>> = others.cloned().collect();
+        for member in &change.services {
+            if let Some(service) = all.get_mut(&member.id).map(Arc::make_mut) {
+                closed::limit_exposure(service, &newest);
+                yield_addresses(service, &others);
+            }
+        }
+    }
+    all
 }
 
 /// None of an added service, and of a service that a user has removed since.
@@ -123,28 +177,22 @@ fn with_earlier_image(mut service: Service, earlier: &[AppImage]) -> Service {
 
 /// Gives up the ports and routes that the change has freed, and that other services have taken since.
 fn yield_addresses(service: &mut Service, others: &[Arc<Service>]) {
-    let is_free = |port: &PortConfig| {
+    let is_taken = |port: &PortConfig| {
         let mut taken = others
             .iter()
             .flat_map(|other| other.endpoint.ports.iter().flatten());
-        !taken.any(|other| {
+        taken.any(|other| {
             let spans = port.published_span().zip(other.published_span());
             (port.is_of_mesh() || other.is_of_mesh()) && spans.is_some_and(|(own, other)| own.overlaps(other))
         })
     };
-    let asked = service
-        .spec
-        .endpoint_spec
-        .as_mut()
-        .and_then(|endpoint| endpoint.ports.as_mut());
-    for ports in asked.into_iter().chain(service.endpoint.ports.as_mut()) {
-        ports.retain(is_free);
-    }
-    let own = routes_of(service);
-    let mut taken = others.iter().flat_map(|other| routes_of(other));
-    if taken.any(|route| own.iter().any(|own| own.name == route.name)) {
-        service.spec.labels.remove(ROUTE_LABEL);
-    }
+    closed::close_ports(service, is_taken);
+    closed::close_routes(service, |name| {
+        others
+            .iter()
+            .flat_map(|other| routes_of(other))
+            .any(|route| route.name == name)
+    });
 }
 
 /// No task starts without its networks and files. If a user has removed one, those of the newer spec take their place.
@@ -157,23 +205,27 @@ fn replace_missing(draft: &Draft<'_>, spec: &mut ServiceSpec, newer: Option<&Ser
         spec.networks = None;
         spec.task_template.networks = newer.map(|newer| newer.networks().to_vec());
     }
+    // Files that the role `deploy` has chosen must not reach an administrator's program.
+    let newer = newer.filter(|newer| is_confined(&spec.labels) || !is_confined(&newer.labels));
     let newer = newer.and_then(|newer| newer.task_template.container_spec.as_ref());
-    if let Some(container) = spec
-        .task_template
-        .container_spec
-        .as_mut()
-        .filter(|one| !has_files(draft.stored_view(), one))
-    {
-        container.secrets = newer.and_then(|newer| newer.secrets.clone());
-        container.configs = newer.and_then(|newer| newer.configs.clone());
-    }
+    let view = draft.stored_view();
+    let container = spec.task_template.container_spec.get_or_insert_default();
+    let secrets = newer.and_then(|newer| newer.secrets.as_ref());
+    replace_files(container.secrets.as_mut(), secrets, |used| {
+        view.secret(&used.secret_id).is_some()
+    });
+    let configs = newer.and_then(|newer| newer.configs.as_ref());
+    replace_files(container.configs.as_mut(), configs, |used| {
+        view.config(&used.config_id).is_some()
+    });
 }
 
-fn has_files(view: &View, container: &ContainerSpec) -> bool {
-    let mut secrets = container.secrets.iter().flatten();
-    let mut configs = container.configs.iter().flatten();
-    secrets.all(|used| view.secret(&used.secret_id).is_some())
-        && configs.all(|used| view.config(&used.config_id).is_some())
+fn replace_files<T: Clone>(own: Option<&mut Vec<T>>, newer: Option<&Vec<T>>, exists: impl Fn(&T) -> bool) {
+    match (own.filter(|own| !own.iter().all(&exists)), newer) {
+        (Some(own), Some(newer)) => own.clone_from(newer),
+        (Some(own), None) => own.retain(exists),
+        (None, _) => {}
+    }
 }
 
 /// Takes the earlier snapshot of each volume that has two: a failed image may have written to the volume in between.
