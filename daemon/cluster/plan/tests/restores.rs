@@ -255,7 +255,7 @@ fn a_service_gets_its_anonymous_volume_back_under_a_name() {
 fn the_restore_after_a_failed_update_has_the_anonymous_volumes_too() {
     let home = &mut Home::new(1, Some(2));
     crate::rehearsals::give_anonymous(home, "shop_mail", "a", 100);
-    home.bad_release = Some(2);
+    home.bad_releases.insert(2);
     let update = home.publish(&["web"]);
     home.carry_out(&update).unwrap_err();
     home.until_running();

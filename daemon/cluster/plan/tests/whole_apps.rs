@@ -306,7 +306,7 @@ fn an_automatic_update_takes_the_whole_app_and_loses_no_record() {
     for name in SERVICES {
         spec::change(&mut home.simulated, name, &["label:bramble.update=auto"]);
     }
-    home.bad_release = Some(2);
+    home.bad_releases.insert(2);
     home.publish(&["db", "web"]);
     home.until("the switch", |home| {
         home.simulated
@@ -331,7 +331,7 @@ fn an_automatic_update_takes_the_whole_app_and_loses_no_record() {
 #[test]
 fn a_restore_that_ends_halfway_leaves_the_app_stopped() {
     let home = &mut Home::new(1, Some(2));
-    home.bad_release = Some(2);
+    home.bad_releases.insert(2);
     let update = home.publish(&["web"]);
     home.carry_out(&update).unwrap_err();
     home.simulated.disks.fails_next_swap = true;

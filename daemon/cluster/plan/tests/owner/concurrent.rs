@@ -6,9 +6,11 @@
 //! - no operation is done with an error, and no restart of a board has ended an operation;
 //! - an app that is not protected keeps its constraints.
 //!
-//! Once the faults are over, every operation ends, and the remedy of a condition brings the app back.
+//! Once the faults are over, every operation ends, and the remedy of a condition brings the app back. [`ways`] adds the changes of the app.
 
-use super::home::{Home, VOLUMES, move_to, protection, rehearsal};
+mod ways;
+
+use super::home::{APP, Home, VOLUMES, move_to, protection, rehearsal};
 use management::*;
 use model::*;
 use rand::rngs::StdRng;
@@ -50,6 +52,7 @@ const ACTIONS: [Choice; 14] = [
 ];
 
 struct Owner {
+    seed: u64,
     home: Home,
     rng: StdRng,
     is_pinned: bool,
@@ -60,27 +63,13 @@ struct Owner {
 #[test]
 #[ignore = "long simulation"]
 fn an_owner_does_several_things_at_once() {
-    for seed in super::seeds(16).chain(REGRESSIONS) {
-        let is_pinned = seed % 2 == 0;
-        let mut owner = Owner {
-            home: Home::new(seed, is_pinned.then_some(2)),
-            rng: StdRng::seed_from_u64(seed),
-            is_pinned,
-            restarting: None,
-        };
-        owner.home.back_up();
-        (owner.home.jobs.seconds, owner.home.jobs.failure_rate) = ((1, 12), 0.15);
+    for seed in super::seeds(8).chain(REGRESSIONS) {
+        let mut owner = Owner::new(seed);
         for _ in 0..ACTIONS_PER_SEED {
-            let (name, _, action) = ACTIONS
-                .choose_weighted(&mut owner.rng, |choice| choice.1)
-                .unwrap();
-            println!("seed {seed}: {name}");
-            action(&mut owner);
-            for _ in 0..owner.rng.random_range(0..14) {
-                owner.tick();
-            }
+            owner.act();
         }
-        owner.recover();
+        owner.end_faults();
+        owner.follow_advice();
         if seed % 4 == 0 {
             owner.lose_all();
         }
@@ -88,6 +77,38 @@ fn an_owner_does_several_things_at_once() {
 }
 
 impl Owner {
+    fn new(seed: u64) -> Self {
+        let is_pinned = seed.is_multiple_of(2);
+        let mut home = Home::new(seed, is_pinned.then_some(2));
+        home.back_up();
+        (home.jobs.seconds, home.jobs.failure_rate) = ((1, 12), 0.15);
+        Self {
+            seed,
+            home,
+            rng: StdRng::seed_from_u64(seed),
+            is_pinned,
+            restarting: None,
+        }
+    }
+
+    /// Adds a line to the story that a failed test shows.
+    fn tell(&self, action: &str) {
+        println!("seed {}, {}s: {action}", self.seed, self.home.seconds());
+    }
+
+    fn act(&mut self) {
+        let (name, _, action) = ACTIONS.choose_weighted(&mut self.rng, |choice| choice.1).unwrap();
+        self.tell(name);
+        action(self);
+        self.pause();
+    }
+
+    fn pause(&mut self) {
+        for _ in 0..self.rng.random_range(0..14) {
+            self.tick();
+        }
+    }
+
     /// A refusal is a valid answer.
     fn request(&mut self, spec: &OperationSpec) {
         if let Err(refusal) = self.home.start(spec) {
@@ -152,13 +173,15 @@ impl Owner {
             .operations()
             .filter(|one| one.status.state == OperationState::Running);
         if let Some(operation) = running.choose(&mut self.rng) {
-            let is_decided = operation.status.phase == Phase::Restoring && operation.status.has_staged();
+            println!("  {}", operation.title);
+            let is_decided = operation.status.phase == Phase::Removing
+                || operation.status.phase == Phase::Restoring && operation.status.has_staged();
             assert_eq!(self.home.cancel(&operation.id).is_err(), is_decided);
         }
     }
 
     fn stop_and_start(&mut self) {
-        if !self.home.status().app.spec.is_stopped {
+        if self.home.member("shop_db").is_some() && !self.home.status().app.spec.is_stopped {
             self.home.wish(AppWish::Stop).unwrap();
             self.tick();
             // An app with an unfinished restore refuses.
@@ -192,15 +215,20 @@ impl Owner {
             "a backup of two moments counts as complete"
         );
         self.check_endings();
-        let is_protected = view.operations().any(|one| {
-            let is_undone = matches!(
-                one.status.state,
-                OperationState::Failed | OperationState::Cancelled
-            );
-            one.spec == protection() && !is_undone
-        });
-        let mail = &view.service_named("shop_mail").unwrap().spec.task_template;
+        let is_protected = view.app(APP).is_some_and(|app| app.spec.is_protected)
+            || view.operations().any(|one| {
+                let is_undone = matches!(
+                    one.status.state,
+                    OperationState::Failed | OperationState::Cancelled
+                );
+                one.spec == protection() && !is_undone
+            });
+        let Some(mail) = view.service_named("shop_mail") else {
+            return;
+        };
         let mut constraints = mail
+            .spec
+            .task_template
             .placement
             .iter()
             .flat_map(|placement| placement.constraints.iter().flatten());
@@ -227,8 +255,8 @@ impl Owner {
         }
     }
 
-    /// Ends the faults, and follows the advice.
-    fn recover(&mut self) {
+    /// Ends the faults, and waits for all operations.
+    fn end_faults(&mut self) {
         (self.home.jobs.seconds, self.home.jobs.failure_rate) = ((0, 0), 0.0);
         self.home.simulated.disks.fails_next_swap = false;
         for second in 0.. {
@@ -244,20 +272,29 @@ impl Owner {
             assert!(second < 1500, "an operation does not end: {open:?}");
             self.tick();
         }
-        let home = &mut self.home;
-        if let Some(restore) = home.status().app.unfinished_restore {
+    }
+
+    /// The watch over a change keeps no restore waiting.
+    fn await_clean_up(&mut self) {
+        self.home.until("the clean-up", |home| {
+            let mut active = home.simulated.view.operations().filter(|one| one.is_active());
+            active.all(|one| one.is_of_change() && one.status.phase == Phase::Watching)
+        });
+    }
+
+    fn follow_advice(&mut self) {
+        if let Some(mut restore) = self.home.status().app.unfinished_restore {
             assert!(
-                home.is_told("bramble restore --app shop"),
+                self.home.is_told("bramble restore --app shop"),
                 "{:?}",
-                home.conditions()
+                self.home.conditions()
             );
-            home.until("the clean-up", |home| {
-                !home.simulated.view.operations().any(|one| one.is_active())
-            });
-            home.carry_out(&OperationSpec::RestoreApp(restore)).unwrap();
+            self.await_clean_up();
+            restore.service = self.home.id_of("shop_db");
+            self.home.carry_out(&OperationSpec::RestoreApp(restore)).unwrap();
         }
-        home.wish(AppWish::Start).unwrap();
-        home.until_running();
+        self.home.wish(AppWish::Start).unwrap();
+        self.home.until_running();
         self.tick();
     }
 

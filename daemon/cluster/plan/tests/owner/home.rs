@@ -3,6 +3,7 @@
 //! `web` keeps `photos` and waits for `db`, which keeps `rows`; `mail` has no data. Each volume gets a record in each second in which its
 //! program runs, and the simulation stops if a program runs without records that were acknowledged.
 
+pub mod oracle;
 mod repository;
 
 use super::jobs::Jobs;
@@ -16,6 +17,15 @@ use std::sync::Arc;
 
 pub const APP: &str = "shop";
 pub const SERVICES: [&str; 3] = ["shop_db", "shop_mail", "shop_web"];
+/// The name of `shop_web` after a renaming. Lookups by either name find both services.
+pub const RENAMED: &str = "shop_site";
+/// The part of the spec that all services have.
+pub const USUAL_WORDS: [&str; 4] = [
+    "stack=shop",
+    "replicas=1",
+    "label:bramble.update=notify",
+    "label:bramble.update.healthy_time=20s",
+];
 pub const VOLUMES: [&str; 2] = ["photos", "rows"];
 /// The seconds after which a wait has failed.
 const PATIENCE: u32 = 1500;
@@ -34,8 +44,8 @@ pub struct Home {
     pub simulated: SimulatedCluster,
     /// The release that each repository's tag names.
     pub releases: BTreeMap<&'static str, u32>,
-    /// The release of `web` that migrates the app's data, and then crashes.
-    pub bad_release: Option<u32>,
+    /// The releases of `web` that migrate the app's data, and then crash.
+    pub bad_releases: BTreeSet<u32>,
     /// The release of `web` that only crashes.
     pub broken_release: Option<u32>,
     /// The volumes that a bad release has changed.
@@ -56,6 +66,7 @@ pub struct Home {
     pub listing: Vec<model::Snapshot>,
     /// The store in the last backup of the cluster.
     saved_store: Option<state::View>,
+    oracle: Option<oracle::Oracle>,
 }
 
 pub fn digest(release: u32) -> String {
@@ -85,7 +96,7 @@ impl Home {
         let mut home = Self {
             simulated,
             releases: [("db", 1), ("web", 1)].into(),
-            bad_release: None,
+            bad_releases: BTreeSet::new(),
             broken_release: None,
             migrated: BTreeSet::new(),
             restored: Vec::new(),
@@ -97,6 +108,7 @@ impl Home {
             snapshots: Vec::new(),
             listing: Vec::new(),
             saved_store: None,
+            oracle: None,
         };
         home.install(board.map(|number| format!("board-{number}")).as_deref());
         home
@@ -112,18 +124,14 @@ impl Home {
         for (name, (repository, words)) in SERVICES.into_iter().zip(own) {
             let image = format!("image={repository}:1@{}", digest(self.releases[repository]));
             let constraint = board.map(|board| format!("constraint=node.hostname_==_{board}"));
-            let usual = [
-                &image,
-                "stack=shop",
-                "replicas=1",
-                "label:bramble.update=notify",
-                "label:bramble.update.healthy_time=20s",
-            ];
-            spec::create(
-                &mut self.simulated,
-                name,
-                &[&usual, words, constraint.as_deref().as_slice()].concat(),
-            );
+            let words = [
+                &[image.as_str()][..],
+                &USUAL_WORDS[..],
+                words,
+                constraint.as_deref().as_slice(),
+            ]
+            .concat();
+            spec::create(&mut self.simulated, name, &words);
         }
         self.until_running();
     }
@@ -149,14 +157,15 @@ impl Home {
         }
         simulated.pass(SECOND);
         self.note_swaps();
+        // A task of a bad release runs only up to the next statement.
+        self.judge(None);
         for task in self.running("shop_web") {
-            let has = |release: Option<u32>| {
-                release.is_some_and(|release| image_of(&task).ends_with(&digest(release)))
-            };
-            if has(self.bad_release) {
+            let has = |release: &u32| image_of(&task).ends_with(&digest(*release));
+            let is_bad = self.bad_releases.iter().any(has);
+            if is_bad {
                 self.migrated.extend(VOLUMES.map(str::to_owned));
             }
-            if has(self.bad_release) || has(self.broken_release) {
+            if is_bad || self.broken_release.iter().any(has) {
                 self.simulated.fail(&task.id);
             }
         }
@@ -169,6 +178,12 @@ impl Home {
         }
         self.simulated.settle();
         self.note_swaps();
+        self.judge(None);
+    }
+
+    /// The age of the cluster.
+    pub fn seconds(&self) -> i64 {
+        self.simulated.now.duration_since(self.simulated.start).as_secs()
     }
 
     /// True if a program runs that has a volume.
@@ -226,17 +241,34 @@ impl Home {
         self.pass(2);
     }
 
+    fn running_tasks(&self) -> impl Iterator<Item = &Task> {
+        let simulated = &self.simulated;
+        simulated.view.tasks().map(|task| &**task).filter(move |task| {
+            task.is_wanted()
+                && task.node_id.as_ref().is_some_and(|node| simulated.is_up(node))
+                && simulated.seen(task).state == TaskState::Running
+        })
+    }
+
+    /// The running tasks of the service with this ID or name, by slot and age.
     pub fn running(&self, service: &str) -> Vec<Task> {
-        let mut tasks = self.simulated.tasks(&service.into());
-        let is_up = |task: &Task| {
-            task.node_id
-                .as_ref()
-                .is_some_and(|node| self.simulated.is_up(node))
+        let is_own = |task: &&Task| {
+            task.service_id.as_str() == service || is_same_member(&task.origin.service_name, service)
         };
-        tasks.retain(|task| {
-            task.is_wanted() && is_up(task) && self.simulated.seen(task).state == TaskState::Running
-        });
+        let mut tasks: Vec<Task> = self.running_tasks().filter(is_own).cloned().collect();
+        tasks.sort_by_key(|task| (task.slot, task.meta.created_at));
         tasks
+    }
+
+    pub fn member(&self, name: &str) -> Option<&Service> {
+        let mut all = self.simulated.view.members_of(APP);
+        all.find(|one| is_same_member(&one.spec.name, name))
+    }
+
+    /// A service that a request has created has a random ID.
+    pub fn id_of(&self, name: &str) -> ServiceId {
+        self.member(name)
+            .map_or_else(|| name.into(), |one| one.id.clone())
     }
 
     /// The number of the board on which each service runs.
@@ -401,23 +433,28 @@ impl Home {
         }
         self.pass(2);
         OperationSpec::UpdateApp(UpdateApp {
-            service: "shop_web".into(),
+            service: self.id_of("shop_web"),
             digest: digest(self.releases["web"]),
             is_of_whole_app: true,
             skips_backup: false,
         })
     }
 
+    /// The failed update that has snapshots, and its service.
+    pub fn offer(&self) -> Option<(&ServiceId, &AppFailure)> {
+        let services = self.simulated.view.services();
+        let mut failures =
+            services.filter_map(|one| Some((&one.id, one.updates.as_ref()?.failure.as_ref()?)));
+        failures.find(|(_, failure)| !failure.snapshots.is_empty())
+    }
+
     /// The restore that a failed update offers.
     pub fn offered_restore(&self) -> OperationSpec {
-        let mut services = self.simulated.view.services();
-        let (service, failure) = services
-            .find_map(|one| Some((one.id.clone(), one.updates.as_ref()?.failure.clone()?)))
-            .unwrap();
+        let (service, failure) = self.offer().unwrap();
         OperationSpec::RestoreApp(RestoreApp {
-            service,
+            service: service.clone(),
             volumes: failure.volumes(),
-            digest: failure.digest,
+            digest: failure.digest.clone(),
             ..RestoreApp::default()
         })
     }
@@ -439,7 +476,7 @@ impl Home {
         });
         let snapshots: Vec<AppSnapshot> = snapshots.collect::<Option<_>>()?;
         Some(OperationSpec::RestoreApp(RestoreApp {
-            service: "shop_db".into(),
+            service: self.id_of("shop_db"),
             volumes: snapshots.iter().map(|one| one.volume.clone()).collect(),
             snapshots,
             ..RestoreApp::default()
@@ -505,6 +542,13 @@ pub fn protection() -> OperationSpec {
         app: APP.to_owned(),
         ..ProtectApp::default()
     })
+}
+
+fn is_same_member(one: &str, other: &str) -> bool {
+    one == other
+        || [one, other]
+            .into_iter()
+            .all(|name| name == "shop_web" || name == RENAMED)
 }
 
 fn image_of(task: &Task) -> &str {

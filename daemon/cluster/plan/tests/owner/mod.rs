@@ -123,7 +123,7 @@ fn update(home: &mut Home, rng: &mut StdRng) {
 fn update_badly(home: &mut Home, rng: &mut StdRng) {
     let before = home.running_releases();
     let update = publish_some(home, rng);
-    home.bad_release = Some(home.releases["web"]);
+    home.bad_releases.insert(home.releases["web"]);
     assert!(home.carry_out(&update).unwrap_err().contains("rolled back"));
     home.until_running();
     assert_eq!(home.running_releases(), before);
@@ -132,7 +132,8 @@ fn update_badly(home: &mut Home, rng: &mut StdRng) {
     home.carry_out(&home.offered_restore()).unwrap();
     home.check_one_moment();
     // The publisher withdraws the release.
-    (home.bad_release, home.releases) = (None, [("db", before[0]), ("web", before[2])].into());
+    home.bad_releases.clear();
+    home.releases = [("db", before[0]), ("web", before[2])].into();
 }
 
 fn fix(home: &mut Home, _: &mut StdRng) {
