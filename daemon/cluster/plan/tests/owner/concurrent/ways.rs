@@ -207,7 +207,7 @@ impl User {
         self.publish("web");
         let update = self.owner.home.publish(&[]);
         let id = model::OperationId::generate(&mut self.owner.rng);
-        self.send(Request::CreateOperation(id, Box::new(update)), false);
+        self.send(Request::CreateOperation(id, Box::new(update)));
     }
 
     fn update_automatically(&mut self) {
@@ -359,7 +359,7 @@ impl User {
             .any(|one| one.spec.labels.contains_key(SIGN_IN));
         let needs_agreement = based_on.is_some() || had_sign_in && !file.has_sign_in;
         let before = Exposure::of(view);
-        let is_accepted = self.send(Request::Deploy(Box::new(deployment)), false);
+        let is_accepted = self.send(Request::Deploy(Box::new(deployment)));
         assert!(
             self.agrees || !needs_agreement || Exposure::of(&self.owner.home.simulated.view) <= before,
             "a stored version or a lost sign-in has opened the app without a question"
@@ -378,10 +378,6 @@ impl User {
     fn send_service(&mut self, new: ServiceSpec, source: SpecSource) -> bool {
         println!("  request for {}", new.name);
         let old = self.owner.home.simulated.service(&new.name);
-        let is_switch = source == SpecSource::Given
-            && old
-                .as_ref()
-                .is_some_and(|old| old.spec.task_template == new.task_template);
         let asked = Box::new(ServiceRequest {
             spec: new,
             origin: self.origin(),
@@ -391,11 +387,11 @@ impl User {
             Some(old) => Request::UpdateService(old.id, old.meta.version, asked, source),
             None => Request::CreateService(asked),
         };
-        self.send(request, is_switch)
+        self.send(request)
     }
 
     /// Asks for the review first, as clients do. Exactly the requests that the review stops must yield no transaction.
-    fn send(&mut self, mut request: Request, is_switch: bool) -> bool {
+    fn send(&mut self, mut request: Request) -> bool {
         let (home, rng) = (&mut self.owner.home, &mut self.owner.rng);
         home.judge(None);
         let review = home.cluster().public().review(request.clone(), rng);
@@ -446,7 +442,6 @@ impl User {
             skips_backup,
             unsaved: warnings(ConsequenceKind::NewImage),
             to_opening: is_admin && !warnings(ConsequenceKind::Exposure).is_empty(),
-            is_switch: is_admin && is_switch,
         };
         home.judge(Some((&before, consent)));
         true

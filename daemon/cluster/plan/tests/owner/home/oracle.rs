@@ -3,7 +3,7 @@
 //! - no task of a new image runs on data that was not saved first, unless the owner was told;
 //! - a change that fails before its rollout leaves the previous services and images;
 //! - after a failed update, the offered restore has the data from just before that update;
-//! - the app is never more exposed than an administrator has agreed to.
+//! - the app is never more exposed than an administrator has agreed to, and what was closed stays closed.
 //!
 //! The oracle reads labels, running tasks and the repository. It shares no rule with the review.
 
@@ -45,8 +45,6 @@ pub struct Consent {
     pub unsaved: Vec<String>,
     /// True if an administrator was told of an opening, and has gone on.
     pub to_opening: bool,
-    /// True of an administrator's switch, which no update's way back may undo.
-    pub is_switch: bool,
 }
 
 /// An update that began while no other update was open.
@@ -117,12 +115,12 @@ impl Home {
             exposure <= agreed,
             "the app is open to {exposure:?}, but an administrator has only agreed to {agreed:?}"
         );
+        oracle.agreed = exposure;
         oracle.check_backups(self);
         oracle.follow_updates(self);
         if oracle.open.is_empty() {
             oracle.check_offer(self);
             (oracle.calm_at, oracle.calm_images) = (self.snapshots.len(), images(view));
-            oracle.agreed = exposure;
         }
         self.oracle = Some(oracle);
     }
@@ -165,15 +163,8 @@ impl Oracle {
                 self.due.insert(image, self.calm_at);
             }
         }
-        let (old, new) = (Exposure::of(before), Exposure::of(after));
-        if new > old {
-            assert!(
-                consent.to_opening,
-                "the request opens the app from {old:?} to {new:?} without an administrator's consent"
-            );
-            self.agreed = self.agreed.max(new);
-        } else if new < old && consent.is_switch {
-            self.agreed = new;
+        if consent.to_opening {
+            self.agreed = Exposure::of(after);
         }
     }
 
