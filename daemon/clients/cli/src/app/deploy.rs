@@ -145,8 +145,11 @@ pub(super) async fn run(
 
 /// Waits until the version runs, or has failed.
 pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Deployed, how: &How) -> anyhow::Result<()> {
-    let status = apps::status(api, name).await?.unwrap_or_default();
+    let mut status = apps::status(api, name).await?.unwrap_or_default();
     if status.app.spec.is_stopped {
+        if let Some(id) = status.update.take_if(|_| !how.detach) {
+            Box::pin(rollout::wait_while_stopped(api, name, deployed, id.as_str())).await?;
+        }
         println!("{name} is stopped. To start it: bramble app start {name}");
     } else if !how.detach {
         return Box::pin(rollout::wait(api, name, Some(deployed))).await;

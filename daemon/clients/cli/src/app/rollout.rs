@@ -43,6 +43,22 @@ pub(super) async fn wait_until_running(api: &ApiClient, name: &str) -> anyhow::R
     Box::pin(wait(api, name, None)).await
 }
 
+/// Waits for the update of a stopped app. Until its end, a start would run the previous version.
+pub(super) async fn wait_while_stopped(
+    api: &ApiClient,
+    name: &str,
+    deployed: Deployed,
+    update: &str,
+) -> anyhow::Result<()> {
+    let ended = Follower::new(api, update).until(|_| false).await?;
+    let status = patiently(|| apps::status(api, name)).await?.unwrap_or_default();
+    let outcome = Outcome::of(&status.app, deployed.number);
+    match deployed.failure(name, outcome, check_done(&ended).err()) {
+        Some(text) => bail!("{text}"),
+        None => Ok(()),
+    }
+}
+
 /// Before the watch, and on the way back, the running tasks are the old ones.
 fn is_watching(update: &Operation) -> bool {
     (update.status.state, update.status.phase) == (OperationState::Running, Phase::Watching)
