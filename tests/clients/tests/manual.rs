@@ -1,7 +1,7 @@
 //! The commands in the manual work.
 //!
-//! All `sh` blocks of the guides and the reference run on one cluster, in the order of the manual's index; the tutorial has a
-//! new cluster of its own. A comment before a block changes that:
+//! All `sh` blocks of the guides and the reference run on one cluster, in the order of the manual's index; the tutorial and
+//! the guide to PostgreSQL have clusters of their own. A comment before a block changes that:
 //!
 //! | comment | the block |
 //! |---|---|
@@ -9,6 +9,7 @@
 //! | `<!-- file: NAME -->` | is saved in the working folder, for later commands |
 
 mod options;
+mod postgresql;
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::{fs, net::TcpListener, os::unix::fs::symlink, path::PathBuf, thread, time::Duration};
@@ -25,7 +26,7 @@ use options::OptionChecker;
 /// This page locks a board out, so it runs after the others.
 const LAST_PAGE: &str = "guide/access";
 /// Boards of the lab share this machine's disks, so a forgotten marker must not run `mkfs` or `reboot`.
-const RUNNABLE: [&str; 4] = ["docker", "bramble", "curl", "tar"];
+const RUNNABLE: [&str; 5] = ["docker", "bramble", "curl", "sed", "tar"];
 /// The tutorial's server for alerts, on the lab's switch.
 const NTFY: &str = "10.9.0.1:8080";
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
@@ -101,6 +102,7 @@ fn read(page: &str) -> io::Result<String> {
 fn guides_and_reference() -> Result<Vec<String>> {
     let mut pages = manual_page::links(&read("README.md")?);
     pages.retain(|page| page.starts_with("guide/") || page.starts_with("reference/"));
+    pages.retain(|page| page != postgresql::PAGE);
     ensure!(pages.iter().any(|page| page.starts_with(LAST_PAGE)), "{pages:?}");
     pages.sort_by_key(|page| page.starts_with(LAST_PAGE));
     Ok(pages)

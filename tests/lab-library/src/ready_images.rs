@@ -28,6 +28,8 @@ struct Recipe {
     debian: &'static [&'static str],
     /// A program of conda-forge.
     conda: Option<&'static str>,
+    /// A package of conda-forge that needs its libraries and data. They keep their path, which its programs contain.
+    conda_package: Option<&'static str>,
     script: &'static str,
     user: &'static str,
     env: &'static [&'static str],
@@ -43,6 +45,7 @@ const PLAIN: Recipe = Recipe {
     tag: "latest",
     debian: &[],
     conda: None,
+    conda_package: None,
     script: RUN_COMMAND,
     user: "",
     env: &[],
@@ -136,6 +139,17 @@ const RECIPES: [Recipe; 9] = [
     },
 ];
 
+/// The next major version, which no ready app has, and Debian 13 lacks.
+const NEXT_POSTGRES: Recipe = Recipe {
+    repository: "library/postgres",
+    tag: "18",
+    debian: &["libc6"],
+    conda_package: Some("postgresql=18"),
+    script: include_str!("../programs/ready/postgres.sh"),
+    env: &["PGDATA=/var/lib/postgresql/18/docker", "TZ=UTC"],
+    ..PLAIN
+};
+
 /// Puts the images into a lab's registry, which stands for Docker Hub.
 ///
 /// # Errors
@@ -150,30 +164,38 @@ pub fn install(lab: &Lab) -> Result<()> {
 pub struct ReadyImage(images::Image);
 
 impl ReadyImage {
-    /// Puts the image of a repository such as `gitea/gitea` into the registry.
+    /// Puts an image such as `gitea/gitea` or `library/postgres:18` into the registry.
     ///
     /// # Errors
     /// When a package cannot be had, or the registry does not take the image.
-    pub fn install(lab: &Lab, repository: &str) -> Result<Self> {
+    pub fn install(lab: &Lab, name: &str) -> Result<Self> {
         ensure!(
             std::env::consts::ARCH == "x86_64",
             "the images of ready apps are only made on amd64"
         );
-        let recipe = RECIPES.iter().find(|recipe| recipe.repository == repository);
-        let recipe = recipe.with_context(|| format!("no ready image {repository}"))?;
+        let recipe = RECIPES.iter().chain([&NEXT_POSTGRES]).find(|recipe| {
+            name == recipe.repository || name.split_once(':') == Some((recipe.repository, recipe.tag))
+        });
+        let recipe = recipe.with_context(|| format!("no ready image {name}"))?;
         let files = packages::debian_with_libraries(recipe.debian)?;
         let program = recipe
             .conda
             .map(|name| packages::program(name, &format!("micromamba install {name}")))
             .transpose()?;
-        let env = [
-            &["PATH=/usr/lib/postgresql/17/bin:/usr/sbin:/usr/bin:/bin"],
-            recipe.env,
-        ]
-        .concat();
+        let package = recipe
+            .conda_package
+            .map(packages::conda)
+            .transpose()
+            .context("this image needs micromamba")?;
+        let prefix = package.as_deref().unwrap_or(Path::new("/usr/lib/postgresql/17"));
+        let path = format!("PATH={}/bin:/usr/sbin:/usr/bin:/bin", prefix.display());
+        let env = [&[path.as_str()], recipe.env].concat();
         let defaults = json!({ "Entrypoint": [format!("/{ENTRYPOINT}")], "Cmd": recipe.command, "User": recipe.user, "Env": env });
         let image = images::with_layer(recipe.repository, recipe.tag, &defaults, |root| {
-            fill(root, recipe, &files, program.as_deref())
+            fill(root, recipe, &files, program.as_deref())?;
+            package
+                .as_deref()
+                .map_or(Ok(()), |package| add_package(root, package))
         })?;
         registry::add(lab.name(), &image).map(|()| Self(image))
     }
@@ -186,6 +208,15 @@ impl ReadyImage {
         let (image, digest) = images::with_command(&self.0, &["sh", "-ec", script])?;
         registry::add_release(lab.name(), &image).map(|()| digest)
     }
+}
+
+fn add_package(root: &Path, package: &Path) -> Result<()> {
+    let inside = root.join(package.strip_prefix("/")?);
+    fs::create_dir_all(&inside)?;
+    for folder in ["bin", "lib", "share"] {
+        registry::copy(&package.join(folder), &inside.join(folder))?;
+    }
+    Ok(())
 }
 
 fn fill(root: &Path, recipe: &Recipe, files: &Path, program: Option<&Path>) -> Result<()> {
