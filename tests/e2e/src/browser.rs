@@ -403,7 +403,7 @@ impl Browser {
     }
 }
 
-fn are_pictures_wanted() -> bool {
+pub(crate) fn are_pictures_wanted() -> bool {
     std::env::var_os("LAB_PICTURES").is_some()
 }
 

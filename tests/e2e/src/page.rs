@@ -1,7 +1,7 @@
 //! The web page of a lab's cluster, as whoever knows its password has it.
 
 use crate::TIMEOUT;
-use crate::browser::Browser;
+use crate::browser::{Browser, are_pictures_wanted};
 use anyhow::{Context as _, Result, ensure};
 use lab::{Board, CommandOutput, Lab};
 use serde_json::json;
@@ -195,6 +195,29 @@ pub fn audit(browser: &mut Browser, name: &str) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// With `LAB_PICTURES=1`, keeps pictures of a place, for a test that needs no browser otherwise.
+///
+/// # Errors
+/// If the page does not show the place.
+pub fn picture_of(lab: &Lab, board: &Board, place: &str, name: &str) -> Result<()> {
+    if !are_pictures_wanted() {
+        return Ok(());
+    }
+    let browser = &mut open(lab, board)?;
+    go(browser, place)?;
+    audit(browser, name)
+}
+
+/// [`picture_of`] the newest operation.
+///
+/// # Errors
+/// If there is no operation, or the page does not show it.
+pub fn picture_of_operation(lab: &Lab, board: &Board, name: &str) -> Result<()> {
+    let ids = crate::bramble(board, &["operation", "ls", "-q"]).ok()?;
+    let id = ids.lines().last().context("no operation is listed")?;
+    picture_of(lab, board, &format!("/activity/operation/{id}"), name)
 }
 
 /// Fails if a script has thrown, the page's policy was violated, or an audit has found something.

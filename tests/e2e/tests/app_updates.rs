@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 /// `sesame`, as the registry keeps it (bcrypt).
 const PASSWORDS: &str = "ali:$2y$05$abcdefghijklmnopqrstuuKcS.CYWVYVaLiiCKrrc0A5s3mGesJ9O\n";
-const BAD_RELEASE: &str =
+pub const BAD_RELEASE: &str =
     "echo \"UPDATE records SET note = 'migrated'\" | postgres --single -c jit=off postgres; exit 3";
 
 struct Site<'a> {

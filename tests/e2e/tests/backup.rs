@@ -1,7 +1,7 @@
 //! Backups of volumes: saved by every board to a disk on one of them or to a server, read by restic, restored.
 
 use anyhow::{Context as _, Result, bail, ensure};
-use bramble_e2e::{bramble, contains, docker, insist, leader, manager_and_worker, until, words_with};
+use bramble_e2e::{bramble, contains, docker, insist, leader, manager_and_worker, page, until, words_with};
 use lab::{Board, Lab, SshServer, clients, run, run_with};
 use nix::fcntl::OFlag;
 use nix::sys::signal::{Signal, kill};
@@ -100,7 +100,9 @@ fn volumes_of_all_boards_come_back() -> Result<()> {
     assert_eq!(with_volume(worker, "before", "cat /data/photo")?, "one");
     replaced(worker)?;
     lab.part("a writer ends", || writer_ends_during_backup(manager, &folder))?;
-    lab.part("damage", || damage_is_named_and_healed(manager, &folder, &key))?;
+    lab.part("damage", || {
+        damage_is_named_and_healed(&lab, manager, &folder, &key)
+    })?;
     after_one_that_hangs(&lab, manager, &folder)?;
     without_its_disk(manager, &folder)
 }
@@ -171,7 +173,7 @@ fn writer_ends_during_backup(board: &Board, folder: &Path) -> Result<()> {
 }
 
 /// One bit of a pack flips, and a snapshot file is empty.
-fn damage_is_named_and_healed(board: &Board, folder: &Path, key: &str) -> Result<()> {
+fn damage_is_named_and_healed(lab: &Lab, board: &Board, folder: &Path, key: &str) -> Result<()> {
     let data = folder.join("data");
     let packs = || lab::call("find", &[data.as_os_str(), "-size".as_ref(), "+1500k".as_ref()]);
     let before = packs()?;
@@ -202,6 +204,7 @@ fn damage_is_named_and_healed(board: &Board, folder: &Path, key: &str) -> Result
     contains(&restore(&["--replace"]).fails()?, "the volume stays as it is")?;
     let partial = restore(&["--as", "rest"]);
     assert_eq!(partial.code, Some(3), "{}", partial.stderr);
+    page::picture_of_operation(lab, board, "operation-incomplete")?;
     contains(&partial.stdout, "lost, as the backup is damaged: photo")?;
     contains(&partial.fails()?, "snapshots/abab")?;
     assert_eq!([count("album")?, count("rest")?], ["20", "19"]);

@@ -87,6 +87,8 @@ mod real_images;
 mod reasons;
 mod registry;
 mod restores;
+mod review_files;
+mod review_updates;
 mod roles;
 mod routed;
 mod routes;

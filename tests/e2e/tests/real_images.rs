@@ -53,8 +53,10 @@ fn an_app_with_a_user_a_volume_and_a_migration_keeps_its_photos() -> Result<()> 
 impl Site<'_> {
     fn user_writes_to_a_new_volume(&self) -> Result<()> {
         let place = format!("node.hostname=={}", self.worker.name());
+        // Without the label, the cluster would undo the rollback that fails.
         let create = format!(
-            "service create -d --name gallery --publish 8080:8080 --mount source=photos,target=/data --constraint {place} gallery:1"
+            "service create -d --name gallery --publish 8080:8080 --mount source=photos,target=/data --constraint {place} \
+             --label bramble.update.backup=none gallery:1"
         );
         slow_registry::begin(self.lab, 1)?;
         docker(self.manager, &create)?;

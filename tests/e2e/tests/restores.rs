@@ -221,6 +221,7 @@ fn failed_swap_is_retried(project: &Project<'_>) -> Result<()> {
         let all = board.api("GET", "/bramble/operations", None)?.ok()?.body;
         contains(&all, "not permitted").map(Some)
     });
+    let failed = failed.and_then(|()| page::picture_of(lab, board, "/apps/wiki", "half-restored"));
     chattr("-i")?;
     failed?;
     exits_with(lab, restoring, 0)?;

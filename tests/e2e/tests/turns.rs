@@ -6,7 +6,7 @@ use crate::compose_apps::Project;
 use crate::data_disks::command;
 use crate::operations::until_board_is_awaited;
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, docker, manager_and_worker, notice_soon, until, words, words_with};
+use bramble_e2e::{TIMEOUT, docker, manager_and_worker, notice_soon, page, until, words, words_with};
 use lab::{Board, Lab, Repository, Running};
 
 /// `web` takes a while to stop, and then notes whether `db` still answers.
@@ -149,6 +149,7 @@ fn restore_waits_for_its_board(site: &Site<'_>, manager: &Board, worker: &Board)
     site.wait_until_blocked()?;
     worker.power_off()?;
     until_board_is_awaited(site.lab, manager)?;
+    page::picture_of_operation(site.lab, manager, "operation-waiting")?;
     drop(obstacle);
     docker(manager, "swarm update --dispatcher-heartbeat 5s")?;
     worker.start()?;

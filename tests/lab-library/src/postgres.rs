@@ -125,6 +125,12 @@ impl Postgres {
         Ok(archive)
     }
 
+    /// Gives later releases another tag.
+    pub fn with_tag(mut self, tag: &str) -> Self {
+        tag.clone_into(&mut self.image.tag);
+        self
+    }
+
     /// Moves the image's tag to a release that runs a shell script, and returns the tag's new digest.
     ///
     /// # Errors

@@ -164,7 +164,7 @@ const RELEASE_BUILD: Part = Part {
 };
 
 /// The parts that `--all` adds, in their order.
-pub const SECOND_TIER: [&Part; 36] = [
+pub const SECOND_TIER: [&Part; 37] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
@@ -266,6 +266,24 @@ pub const SECOND_TIER: [&Part; 36] = [
         work: Work::Clusters("package(bramble-e2e) and test(/^(backup_disk|put_back|restores)::/)"),
     },
     &Part {
+        name: "e2e-review",
+        covers: "A new tag that migrates and fails, also while a daemon dies or a backup runs; digests, shared folders, passwords and stored versions of apps",
+        minutes: 4,
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/clients/apps/src",
+            "daemon/clients/cli/src/app",
+            "daemon/cluster/controlapi/src/review",
+            "daemon/cluster/controlapi/src/versions",
+            "daemon/cluster/plan/src/apps",
+            "daemon/cluster/plan/src/operations/updates",
+            "daemon/cluster/plan/src/review",
+            "tests/e2e/tests/review_files",
+            "tests/e2e/tests/review_updates",
+        ]],
+        work: Work::Clusters("package(bramble-e2e) and test(/^review_(files|updates)::/)"),
+    },
+    &Part {
         name: "e2e-boards",
         covers: "Cards that are moved or copied, rolling updates of the system, the history, the doctor, alerts, an owner's tasks on the page, registries of other makers",
         minutes: 5,
@@ -331,20 +349,22 @@ pub const SECOND_TIER: [&Part; 36] = [
     },
     &Part {
         name: "apps",
-        covers: "Ready apps with their real programs; failed updates of Gitea and PostgreSQL are undone",
-        minutes: 6,
+        covers: "Ready apps with their real programs; failed updates of Gitea and PostgreSQL are undone; a large image that pulls slowly",
+        minutes: 7,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/apps",
             "daemon/cluster/plan/src/operations/updates",
+            "daemon/engine/images",
             "tests/e2e/tests/app_updates",
             "tests/e2e/tests/gitea",
             "tests/e2e/tests/ready_apps",
+            "tests/e2e/tests/real_images",
             "tests/lab-library/programs/ready",
             "tests/lab-library/src/ready_images",
             "tests/ready-apps",
         ]],
-        work: Work::Clusters("test(/^(ready_apps::|gitea::a_failed|app_updates::postgresql)/)"),
+        work: Work::Clusters("test(/^(ready_apps::|real_images::|gitea::a_failed|app_updates::postgresql)/)"),
     },
     &Part {
         name: "upgrade",
