@@ -82,7 +82,10 @@ impl Reader<'_> {
 
     /// Types a section's commands, and makes the replacements of its tables in the app's file.
     fn follow(&self, heading: &str) -> Result<()> {
-        let page = read(PAGE)?.replace("shop", self.app).replace("home-", "board-");
+        let page = read(PAGE)?
+            .replace("shop_db", self.service)
+            .replace("shop", self.app)
+            .replace("home-", "board-");
         let section = page.split("\n## ").find(|section| section.starts_with(heading));
         for paragraph in section
             .with_context(|| format!("no section {heading}"))?
