@@ -127,6 +127,11 @@ impl PublicView {
         self.0.apps(is_wanted)
     }
 
+    /// The refusal, if a role may neither start nor stop this app.
+    pub fn wish_refusal(&self, app: &str, role: model::AccessRole) -> Option<String> {
+        plan::review::wish_refusal(&self.0.view, app, role)
+    }
+
     /// True if a service's app is stopped.
     pub fn is_app_stopped(&self, service: &Service) -> bool {
         self.0

@@ -352,8 +352,11 @@ impl<'a> Sharing<'a> {
             );
             self.report(Severity::Note, folder, text);
         }
-        let mut all = self.services.iter().flat_map(|service| mounts(&service.spec));
-        let is_written = all.any(|mount| is_of(mount, &home.volume) && mount.read_only != Some(true));
+        let is_written = self
+            .services
+            .iter()
+            .flat_map(|service| mounts(&service.spec))
+            .any(|mount| is_of(mount, &home.volume) && mount.read_only != Some(true));
         if !is_written && self.known.iter().all(|inner| folder.path_to(inner).is_none()) {
             let text = format!(
                 "{path} is empty, and no service writes to it. Upload files to the volume {}, or deploy an app that writes there.",

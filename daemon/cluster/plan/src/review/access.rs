@@ -20,6 +20,25 @@ pub fn secret_refusal(name: &str, role: AccessRole) -> Option<String> {
     })
 }
 
+/// The refusal, if a role may neither start nor stop this app. A role that could not run a service must not start the service, nor stop
+/// what the role could not start again.
+pub fn wish_refusal(view: &View, app: &str, role: AccessRole) -> Option<String> {
+    let services = view
+        .members_of(app)
+        .filter(|member| role < AccessRole::Admin && member.standalone.is_none());
+    let access = services
+        .flat_map(|service| board_access::of(view, &service.spec))
+        .next()?;
+    Some(denial(&access, role))
+}
+
+fn denial(access: &Access, role: AccessRole) -> String {
+    format!(
+        "access denied: {} gives a service access to the board itself. That needs the role admin, and you have the role {role}",
+        access.setting
+    )
+}
+
 pub(super) fn add(change: &Proposal<'_>, one: &Written<'_>, review: &mut Review) {
     if change.origin.role < AccessRole::Admin {
         return add_refusals(change, one, review);
@@ -76,11 +95,7 @@ fn add_refusals(change: &Proposal<'_>, one: &Written<'_>, review: &mut Review) {
             .push(one.consequence(kind, Verdict::Refusal, subject, text))
     };
     if let Some(access) = board_access::of(change.after, new).first() {
-        let text = format!(
-            "access denied: {} gives a service access to the board itself. That needs the role admin, and you have the role {role}",
-            access.setting
-        );
-        refuse(access.kind, &access.subject, text);
+        refuse(access.kind, &access.subject, denial(access, role));
     }
     for name in secret_names(change.after, new) {
         if let Some(text) = secret_refusal(name, role) {

@@ -19,7 +19,7 @@ mod images;
 mod mark;
 mod secrets;
 
-pub use access::secret_refusal;
+pub use access::{secret_refusal, wish_refusal};
 pub use mark::{keeps_foreign_settings, mark, mark_stored};
 
 use crate::Reports;

@@ -57,14 +57,8 @@ async fn change(
     Path(name): Path<String>,
     wish: AppWish,
 ) -> Result<StatusCode, HttpError> {
-    let view = state.backend.view().await?;
-    let (services, nodes) = (view.services(), view.nodes());
-    // A role that could not run a service must not start it, nor stop what it could not start again.
-    for service in services
-        .iter()
-        .filter(|service| service.standalone.is_none() && service.app() == name)
-    {
-        client.may_run(&service.spec, &nodes)?;
+    if let Some(refusal) = state.backend.view().await?.wish_refusal(&name, client.role) {
+        return Err(Error::Forbidden(refusal).into());
     }
     state.submit_to_swarm(Request::ChangeApp(name, wish)).await?;
     Ok(StatusCode::NO_CONTENT)
