@@ -50,6 +50,21 @@ pub struct App {
     /// The outcomes of its stored versions. A version has none until it has run or failed, nor has a replaced version of an earlier release.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outcomes: Vec<VersionOutcome>,
+    /// The offer of its failed update. It is kept when the service is removed, and goes to the app's next service.
+    pub offer: Option<Box<RestoreOffer>>,
+    /// The offer to make if the app fails, after an update whose watch has ended early.
+    pub unproven: Option<Box<RestoreOffer>>,
+}
+
+/// The offer to restore an app's data from before an update.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct RestoreOffer {
+    /// The service that shows the offer.
+    pub service: model::ServiceId,
+    /// The update and its snapshots.
+    pub failure: model::AppFailure,
 }
 
 /// An image of an app.
@@ -116,6 +131,11 @@ impl AnonymousBackup {
 }
 
 impl App {
+    /// The offers whose snapshots must be kept.
+    pub fn offers(&self) -> impl Iterator<Item = &RestoreOffer> {
+        self.offer.as_deref().into_iter().chain(self.unproven.as_deref())
+    }
+
     /// The anonymous volumes of a mount point that have a backup at a place, the newest first. A second volume was replaced by the first, and was larger.
     pub fn anonymous_backups_of(&self, mounted: &MountPoint, place: BackupPlace) -> Vec<&AnonymousBackup> {
         let all = self.anonymous_backups.iter().rev();

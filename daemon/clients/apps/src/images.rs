@@ -81,6 +81,18 @@ async fn find(api: &ApiClient, name: &str) -> Result<Json, Error> {
     found.unwrap_or_else(|_| Err(Error::Unavailable("no answer".to_owned())))
 }
 
+/// The image that only the app's record has for a tag, if neither the cluster nor the registry finds that image.
+async fn lost(api: &ApiClient, app: &str, cluster: &Cluster, wanted: &ServiceSpec) -> Option<String> {
+    let image = known(app, cluster, wanted)?.image;
+    if wanted.image().contains('@') || cluster.services_of(app).any(|one| one.spec.image() == image) {
+        return None;
+    }
+    let is_missing = |answer: Result<Json, Error>| answer.is_err_and(|error| error.status() == 404);
+    let is_lost =
+        is_missing(api.get(&format!("/images/{image}/json")).await) && is_missing(find(api, &image).await);
+    is_lost.then_some(image)
+}
+
 /// `same`: the app's image of the service's tag. `answers`: those of the registries, for the tags that are new or always pulled.
 async fn pin_one(
     api: &ApiClient,
@@ -179,9 +191,19 @@ pub(crate) async fn pin(
     file: &str,
     services: &mut [WantedService],
 ) -> Vec<Problem> {
+    let mut gone = BTreeMap::new();
+    for service in &*services {
+        if let Some(image) = Box::pin(lost(api, app, cluster, &service.spec)).await {
+            gone.insert(service.key.clone(), image);
+        }
+    }
     let mut names: Vec<String> = services
         .iter()
-        .filter(|service| service.always_pulls || known(app, cluster, &service.spec).is_none())
+        .filter(|service| {
+            service.always_pulls
+                || gone.contains_key(&service.key)
+                || known(app, cluster, &service.spec).is_none()
+        })
         .map(|service| service.spec.image().to_owned())
         .collect();
     names.sort_by_cached_key(|name| identity(name));
@@ -194,8 +216,20 @@ pub(crate) async fn pin(
     }
     let mut problems = Vec::new();
     for service in services {
-        let same = known(app, cluster, &service.spec);
-        if let Some((severity, text)) = pin_one(api, cluster, service, same, &answers).await {
+        // A registry that asks for a login hides the tag too.
+        let has_tag = matches!(answers.get(&identity(service.spec.image())), Some(Ok(_)));
+        let old = gone.get(&service.key).filter(|_| has_tag);
+        let same = known(app, cluster, &service.spec).filter(|_| old.is_none());
+        let problem = pin_one(api, cluster, service, same, &answers).await;
+        let loss = old.filter(|old| !is_same(old, service.spec.image())).map(|old| {
+            (
+                Severity::Warning,
+                format!(
+                    "the app's last image {old} was not found, so the tag's current image takes its place."
+                ),
+            )
+        });
+        for (severity, text) in loss.into_iter().chain(problem) {
             let key = &service.key;
             let line = lines::of_key(file, &["services", key, "image"], "");
             problems.push(Problem::new(severity, line, format!("{key}: {text}")));
@@ -223,9 +257,12 @@ mod tests {
     /// The digests of two services with one tag, from a registry whose tag moves at each request.
     async fn digests(cluster: &Cluster, always_pulls: bool) -> [String; 2] {
         let count = Arc::new(AtomicUsize::new(0));
-        let answer = move || {
+        let answer = move |uri: axum::http::Uri| {
+            if uri.path().contains("dead") {
+                return std::future::ready(Err(axum::http::StatusCode::NOT_FOUND));
+            }
             let digest = format!("sha256:{}", count.fetch_add(1, Relaxed));
-            std::future::ready(json!({ "Descriptor": { "digest": digest } }).to_string())
+            std::future::ready(Ok(json!({ "Descriptor": { "digest": digest } }).to_string()))
         };
         let api = ApiClient::in_process(
             axum::Router::new().fallback(answer),
@@ -257,6 +294,8 @@ mod tests {
                 ..management::AppImage::default()
             });
         assert_eq!(digests(&cluster, false).await, ["sha256:a"; 2]);
+        cluster.status.as_mut().unwrap().app.images[0].image = "shop:latest@sha256:dead".to_owned();
+        assert_eq!(digests(&cluster, false).await, ["sha256:0"; 2]);
         cluster.services.push(model::Service {
             spec: spec("renamed", "shop:latest@sha256:b"),
             ..model::Service::default()

@@ -81,12 +81,12 @@ impl Version {
         all.iter().find(|version| !version.is_undone()).or(all.first())
     }
 
-    /// The last version that ran before the newest, else the last that is not known to have failed. After an undone version this is the
+    /// The last version before the newest that is not known to have failed. After an undone version this is the
     /// current one, so that a rollback after a failed deployment never goes back twice.
     pub fn rollback_target(all: &[Self]) -> Option<&Self> {
-        let with = |outcome| all.iter().skip(1).find(|version| version.outcome == outcome);
-        let restored = Self::current(all).filter(|current| current.outcome.is_none() && all[0].is_undone());
-        restored.or(with(Some(Outcome::Ran))).or(with(None))
+        all.iter()
+            .skip(1)
+            .find(|version| matches!(version.outcome, None | Some(Outcome::Ran)))
     }
 }
 
@@ -304,9 +304,11 @@ mod tests {
     }
 
     #[test]
-    fn a_rollback_leads_to_a_version_that_ran() {
+    fn a_rollback_skips_only_failed_versions() {
         for (outcomes, current, target) in [
             ("rr", 2, Some(1)),
+            ("r??", 3, Some(2)),
+            ("r?fr", 4, Some(2)),
             ("rff", 3, Some(1)),
             ("rruu", 2, Some(2)),
             ("r?u", 2, Some(2)),

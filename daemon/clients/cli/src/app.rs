@@ -26,7 +26,7 @@ Examples:
   bramble app                   list all apps, and their newer images
   bramble app show shop --file  print the compose file that the cluster keeps
   bramble app versions shop     list its versions, their authors, and which ran
-  bramble app rollback shop     go back to the last version that ran
+  bramble app rollback shop     go back to the last version that has not failed
   bramble app rm shop           remove it, and keep its volumes
   bramble app catalog photos    search the ready apps
   bramble app install immich --env ADDRESS=photos.local
@@ -353,7 +353,7 @@ fn problems(app: &ImageUpdateStatus) -> Vec<String> {
     );
     if let Some(failure) = &updates.failure {
         lines.push(format!(
-            "{} was rolled back: {}",
+            "{} failed: {}",
             short_digest(&failure.digest),
             failure.error
         ));

@@ -82,6 +82,8 @@ pub fn protected_snapshots(view: &View) -> Vec<String> {
         .filter_map(|one| one.updates.as_ref()?.failure.as_ref());
     let unfinished = view.apps().filter_map(|app| app.unfinished_restore.as_ref());
     let mut all: Vec<String> = failures.flat_map(|failure| ids(&failure.snapshots)).collect();
+    let offers = view.apps().flat_map(|app| app.offers());
+    all.extend(offers.flat_map(|offer| ids(&offer.failure.snapshots)));
     all.extend(unfinished.flat_map(|restore| ids(&restore.snapshots)));
     let anonymous = view.apps().flat_map(|app| &app.anonymous_backups);
     let last = anonymous.flat_map(|volume| [&volume.last_backup, &volume.second_backup]);

@@ -251,3 +251,23 @@ fn an_app_that_was_half_restored_runs_after_the_restore_of_its_cluster() {
     home.until_running();
     assert!(!home.is_mixed());
 }
+
+#[test]
+fn a_restore_marks_its_app_after_its_service_is_removed() {
+    use controlapi::review::{Origin, Way};
+    let home = &mut slow_home();
+    let spec = home.last_restore().unwrap();
+    let restore = start(home, &spec);
+    let request = controlapi::Request::RemoveService(
+        home.simulated.service("shop_db").unwrap().id,
+        Origin::admin(Way::Docker),
+    );
+    crate::simulated::disks::request(&mut home.simulated, |all| {
+        request.decide(&all.view, &all.reports, all.now, &mut all.rng)
+    })
+    .unwrap();
+    home.simulated.disks.fails_next_swap = true;
+    home.follow(&restore).unwrap_err();
+    let mark = home.status().app.unfinished_restore.unwrap();
+    assert!(home.simulated.view.service(&mark.service).is_some());
+}

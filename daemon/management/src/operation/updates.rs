@@ -75,6 +75,8 @@ pub struct AppProgress {
     /// Of a restore: the snapshots that have taken their volumes' places.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub replaced: Vec<AppSnapshot>,
+    /// Of a restore: the app's name, as its service may be removed meanwhile.
+    pub name: Option<String>,
     /// Of an update that guards a user's change.
     pub change: Option<AppChange>,
 }

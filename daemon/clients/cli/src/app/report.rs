@@ -200,7 +200,7 @@ fn update(app: &App) -> Vec<String> {
     }
     if let Some((service, AppFailure { at, error, .. })) = failure(app) {
         lines.push(format!(
-            "The update of {service} was rolled back {}: {error}",
+            "The update of {service} failed {}: {error}",
             ago(*at, Timestamp::now())
         ));
     }

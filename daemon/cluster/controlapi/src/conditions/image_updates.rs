@@ -27,7 +27,12 @@ fn tag(app: &ImageUpdateStatus) -> &str {
 fn failed(app: &ImageUpdateStatus) -> Option<Condition> {
     let (failure, name) = (app.updates.failure.as_ref()?, &app.name);
     let digest = short_digest(&failure.digest);
-    let message = format!("the update to image {digest} was rolled back: {}", failure.error);
+    let ending = if app.image.ends_with(&failure.digest) {
+        "has failed"
+    } else {
+        "was rolled back"
+    };
+    let message = format!("the update to image {digest} {ending}: {}", failure.error);
     let advice = match failure.snapshots.iter().map(|one| one.time).min() {
         Some(time) => format!(
             "that image may have changed {}. To go back to the data of {} and lose later changes, run \"bramble app restore \

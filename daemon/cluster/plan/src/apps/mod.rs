@@ -74,6 +74,12 @@ fn current(draft: &Draft<'_>, name: &str, deployed: Option<AppVersion>, members:
         ..draft.app(name)
     };
     app.rehearsals.take_if(|_| members.is_empty());
+    // The restore can only be repeated for a service that exists.
+    if let (Some(restore), Some(first)) = (&mut app.unfinished_restore, members.first())
+        && draft.service(&restore.service).is_none()
+    {
+        restore.service = first.id.clone();
+    }
     let mut services = members
         .iter()
         .filter(|member| member.standalone.is_none())

@@ -180,9 +180,8 @@ fn other_services(draft: &Draft<'_>, operation: &Operation) -> Vec<ServiceId> {
     match &operation.spec {
         OperationSpec::ProtectApp(spec) => members(&spec.app),
         OperationSpec::RemoveApp(spec) => members(&spec.app),
-        OperationSpec::RestoreApp(spec) => draft
-            .service(&spec.service)
-            .map(|service| members(service.app()))
+        OperationSpec::RestoreApp(spec) => super::restores::swap::app_of(draft, operation, spec)
+            .map(|app| members(&app))
             .unwrap_or_default(),
         _ if of_update(operation).is_some() => operation.updated_services().cloned().collect(),
         _ => Vec::new(),

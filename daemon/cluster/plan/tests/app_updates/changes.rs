@@ -692,3 +692,52 @@ fn an_update_needs_no_label_and_gives_one_tag_one_digest() {
     let images = Vec::from_iter(site.app().images.into_iter().map(|one| one.image));
     assert_eq!(images, [format!("ok:1@{}", digest('2'))]);
 }
+
+#[test]
+fn the_offer_outlasts_a_rename_and_a_removal() {
+    let mut site = Site::shop(&[OLD]);
+    site.deploy(&[BAD]);
+    site.pass(40);
+    let failure = site.failure();
+    site.deploy(&["server image=ok:1 mount=rows"]);
+    site.pass(10);
+    assert_eq!(site.failure(), failure);
+    site.remove(false);
+    let protected = |site: &Site| controlapi::apps::protected_snapshots(&site.simulated.view);
+    assert!(protected(&site).contains(&failure.snapshots[0].snapshot));
+    site.deploy(&[OLD]);
+    site.pass(10);
+    site.restore_offer();
+    assert_eq!(site.app().offer, None);
+}
+
+#[test]
+fn a_change_of_a_stopped_app_is_judged_at_its_start() {
+    for line in [NEW, BAD] {
+        let mut site = Site::shop(&[OLD]);
+        site.ask(Request::ChangeApp(APP.to_owned(), AppWish::Stop));
+        site.pass(5);
+        site.deploy(&[line]);
+        site.pass(60);
+        assert!(site.app().unproven.is_some());
+        site.ask(Request::ChangeApp(APP.to_owned(), AppWish::Start));
+        site.pass(90);
+        assert_eq!(
+            (site.app().unproven, site.app().offer.is_some()),
+            (None, line == BAD)
+        );
+    }
+}
+
+#[test]
+fn a_rollback_skips_an_image_that_never_left_the_hold() {
+    for last in ["image=ok:1", "image=ok:3"] {
+        let mut site = Site::shop(&[OLD]);
+        site.hold(&[NEW]);
+        site.docker("db", &[last]);
+        site.release(70);
+        site.docker("db", &[]);
+        site.pass(20);
+        assert_eq!(site.programs(), "db=ok:1");
+    }
+}

@@ -2,9 +2,9 @@
 //!
 //! | change of | makes due |
 //! |---|---|
-//! | a task | its slot; if its load changed, its node's addresses; the volumes if it has mounts; apps until its app's version has run |
-//! | a service | all its slots; the volumes if it has mounts, follows its tag, or its app has rehearsals or saved anonymous volumes; apps if its app has an object |
-//! | an app, a config | apps; the slots of an app that stops or starts; the volumes if it has an unfinished restore, rehearsals or saved anonymous volumes |
+//! | a task | its slot; if its load changed, its node's addresses; the volumes if it has mounts or its app is unproven; apps until its app's version has run |
+//! | a service | all its slots; the volumes if it has mounts, follows its tag, or its app has rehearsals, offers or saved anonymous volumes; apps if its app has an object |
+//! | an app, a config | apps; the slots of an app that stops or starts; the volumes if it has an unfinished restore, rehearsals, offers or saved anonymous volumes |
 //! | a node or its report | the slots of its tasks, and its slot in each global service; networks, volumes, apps, rebalancing |
 //! | a network | networks; everything if it is the routing mesh's, or is renumbered |
 //! | a volume, an operation, a secret, a report on volumes, a registry's answer | volumes, and with them apps |
@@ -49,7 +49,9 @@ impl PlanCache {
                 .services
                 .get(&task.service_id)
                 .and_then(|service| self.apps.get(service.app()));
-            if app.is_some_and(|app| awaits_outcome(app)) {
+            if app.is_some_and(|app| app.unproven.is_some()) {
+                self.mark(Subject::Volumes);
+            } else if app.is_some_and(|app| awaits_outcome(app)) {
                 self.mark(Subject::Apps);
             }
             // One task's verdict on the image counts for all.
@@ -280,7 +282,7 @@ fn awaits_outcome(app: &App) -> bool {
 
 /// True of an app whose records depend on its members' specs.
 fn has_backup_records(app: &App) -> bool {
-    app.rehearsals.is_some() || !app.anonymous_backups.is_empty()
+    app.rehearsals.is_some() || !app.anonymous_backups.is_empty() || app.offers().next().is_some()
 }
 
 /// True if a change leaves a task on its node, with the same reservations and addresses. Most changes are steps of its start.

@@ -79,6 +79,7 @@ impl<'a> Draft<'a> {
                 || !app.outcomes.is_empty()
                 || !app.anonymous_backups.is_empty()
                 || app.unfinished_restore.is_some()
+                || app.offers().next().is_some()
         });
         if new.as_ref() != self.cache.apps.get(&name).map(AsRef::as_ref) {
             self.cache.put_app(&name, new.map(Arc::new));

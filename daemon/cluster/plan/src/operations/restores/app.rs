@@ -74,6 +74,7 @@ pub(in crate::operations) fn next(
         .try_for_each(|node| absence::check_not_lost(draft, node))?;
     if phase == Phase::Pending {
         progress(operation).snapshots = offered(draft, spec)?;
+        progress(operation).name = swap::app_of(draft, operation, spec);
         let first = check_release(draft).map_or(Phase::Stopping, |()| Phase::Measuring);
         return Ok(Next::Phase(first, None));
     }
@@ -191,7 +192,7 @@ fn replace_next(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Restore
             staged: false,
         },
     };
-    swap::mark_if_at_risk(draft, spec);
+    swap::mark_if_at_risk(draft, operation, spec);
     Ok(Next::Phase(
         Phase::Restoring,
         Some(Step::on(&node, Action::Backup(step))),
@@ -205,7 +206,7 @@ pub(in crate::operations) fn undo(
     spec: &RestoreApp,
 ) -> Vec<Step> {
     let note = match operation.status.phase {
-        Phase::Restoring => keep_stopped(draft, spec),
+        Phase::Restoring => keep_stopped(draft, operation, spec),
         _ => Some("no volume was changed".to_owned()),
     };
     note.into_iter()
@@ -221,10 +222,10 @@ pub(in crate::operations) fn undo(
 }
 
 /// Returns the advice.
-fn keep_stopped(draft: &mut Draft<'_>, spec: &RestoreApp) -> Option<String> {
-    let name = swap::app_at_risk(draft, spec)?;
+fn keep_stopped(draft: &mut Draft<'_>, operation: &Operation, spec: &RestoreApp) -> Option<String> {
+    let name = swap::app_of(draft, operation, spec).filter(|_| spec.volumes.len() > 1)?;
     // A leader of 04db3721 may have issued the steps.
-    swap::mark_if_at_risk(draft, spec);
+    swap::mark_if_at_risk(draft, operation, spec);
     let mut app = draft.app(&name);
     let advice =
         format!("{name} is stopped, as only some of its volumes may have been restored. Repeat the restore");

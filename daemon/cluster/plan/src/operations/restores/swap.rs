@@ -20,28 +20,37 @@ const PATIENT_RETRIES: u32 = 5;
 /// About a day's worth.
 const MAX_RETRIES: u32 = 150;
 
-/// The app whose programs would run on data of two moments if the restore ended between two steps.
-pub(super) fn app_at_risk(draft: &Draft<'_>, spec: &RestoreApp) -> Option<String> {
-    let service = draft.service(&spec.service).filter(|_| spec.volumes.len() > 1)?;
-    Some(service.app().to_owned())
+/// The name of the app that is restored.
+pub(in crate::operations) fn app_of(
+    draft: &Draft<'_>,
+    operation: &Operation,
+    spec: &RestoreApp,
+) -> Option<String> {
+    let recorded = operation
+        .status
+        .app
+        .as_ref()
+        .and_then(|progress| progress.name.clone());
+    recorded.or_else(|| Some(draft.service(&spec.service)?.app().to_owned()))
 }
 
-/// Marks the app before a step that replaces a volume at once.
-pub(super) fn mark_if_at_risk(draft: &mut Draft<'_>, spec: &RestoreApp) {
-    if app_at_risk(draft, spec).is_some() {
-        mark(draft, spec);
+/// Marks the app before a step that replaces one of several volumes at once.
+pub(super) fn mark_if_at_risk(draft: &mut Draft<'_>, operation: &Operation, spec: &RestoreApp) {
+    if spec.volumes.len() > 1 {
+        mark(draft, operation, spec);
     }
 }
 
-fn mark(draft: &mut Draft<'_>, spec: &RestoreApp) {
-    if let (Some(service), Ok(snapshots)) = (draft.service(&spec.service).cloned(), offered(draft, spec))
+fn mark(draft: &mut Draft<'_>, operation: &Operation, spec: &RestoreApp) {
+    if let (Some(app), Some(progress)) = (app_of(draft, operation, spec), &operation.status.app)
         && check_managers(draft, Format::Claims).is_ok()
     {
+        let taken = progress.snapshots.iter().chain(&progress.replaced);
         let restore = RestoreApp {
-            snapshots,
+            snapshots: offered(draft, spec).unwrap_or_else(|_| taken.cloned().collect()),
             ..spec.clone()
         };
-        unfinished_restores::mark(draft, service.app(), restore);
+        unfinished_restores::mark(draft, &app, restore);
     }
 }
 
@@ -77,7 +86,7 @@ pub(super) fn commit(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Re
     match progress.snapshots.is_empty() {
         true => complete(draft, operation, spec),
         // Also for a single volume: a task that its board has prepared already would start on the old files.
-        false => mark(draft, spec),
+        false => mark(draft, operation, spec),
     }
     let settle = |node: &NodeId| Step::on(node, Action::Settle { committed: true });
     Next::Finish(boards.iter().map(settle).collect())
@@ -189,10 +198,10 @@ fn complete(draft: &mut Draft<'_>, operation: &Operation, spec: &RestoreApp) {
         }
     }
     passed_over::hold(draft, &spec.passed_over, spec.place);
-    if let Some(service) = draft.service(&spec.service).cloned() {
-        let failed = Some(&service.id).filter(|_| !spec.digest.is_empty());
-        aftermath::restart_app(draft, service.app(), failed);
+    if let Some(app) = app_of(draft, operation, spec) {
+        let failed = Some(&spec.service).filter(|_| !spec.digest.is_empty());
+        aftermath::restart_app(draft, &app, failed);
+        updates::forget_failure(draft, &app, &spec.digest);
     }
-    updates::forget_failure(draft, &spec.service, &spec.digest);
     unfinished_restores::clear(draft, &spec.volumes);
 }

@@ -7,6 +7,7 @@
 
 mod change;
 mod data;
+mod offers;
 mod readiness;
 mod record;
 mod saving;
@@ -14,6 +15,7 @@ pub(super) mod update;
 mod watch;
 
 pub use change::{GuardOptions, Protection, guard_change, join_updates, protection, served_services};
+pub(super) use offers::forget_failure;
 pub(super) use record::failure;
 
 use super::claims::{Claim, Resource};
@@ -23,7 +25,7 @@ use crate::draft::time::after;
 use crate::draft::{Draft, Subject};
 use jiff::SignedDuration;
 use management::{ImageUpdateState, ImageUpdateStatus, Operation, OperationSpec, Phase, UpdateApp};
-use model::{OperationId, ReplicatedVolume, Service, ServiceId, Timestamp, UPDATE_LABEL};
+use model::{OperationId, ReplicatedVolume, Service, Timestamp, UPDATE_LABEL};
 use rand::Rng;
 use readiness::Readiness;
 use state::View;
@@ -34,6 +36,7 @@ const REVIEW_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
 
 /// Stores what the registries have reported, and begins the updates that are due.
 pub(super) fn apply(draft: &mut Draft<'_>) {
+    offers::apply(draft);
     for service in draft.updated_services() {
         let updates = record::current(draft, &service);
         let readiness = readiness::of(draft, &service, &updates);
@@ -138,13 +141,6 @@ fn status(draft: &Draft<'_>, service: &Service) -> ImageUpdateStatus {
         check: record::check(draft, service).cloned(),
         updates,
     }
-}
-
-/// Ends the offer to restore the data from before the update to this digest.
-pub(super) fn forget_failure(draft: &mut Draft<'_>, service: &ServiceId, digest: &str) {
-    record::edit(draft, service, |updates| {
-        updates.failure.take_if(|failure| failure.digest == digest);
-    });
 }
 
 /// The lock that an update has while it pulls a service's image.

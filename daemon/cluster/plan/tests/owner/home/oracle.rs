@@ -136,6 +136,7 @@ impl Home {
             .as_ref()
             .is_some_and(|oracle| oracle.owed_since.is_some())
             && !self.migrated.is_empty()
+            && self.simulated.view.members_of(APP).next().is_some()
         {
             println!("  the owner takes the offered restore");
             self.restored.clear();
@@ -232,8 +233,10 @@ impl Oracle {
                 has_sound_data: true,
             });
         }
-        // The owner has chosen other data, or has removed the app.
-        if self.restored != home.restored.len() || view.members_of(APP).next().is_none() {
+        // The owner has chosen other data, or has removed the data.
+        let is_gone = |name: &&str| view.local_volume(name).is_none() && view.volume_named(name).is_none();
+        self.first.take_if(|_| view.members_of(APP).next().is_none());
+        if self.restored != home.restored.len() || VOLUMES.iter().any(is_gone) {
             (self.first, self.owed_since, self.restored) = (None, None, home.restored.len());
         }
         if let Some(first) = self.first.take() {
@@ -270,8 +273,13 @@ impl Oracle {
         let Some(since) = self.owed_since.filter(|_| !home.migrated.is_empty()) else {
             return;
         };
-        let (_, failure) = home
+        let view = &home.simulated.view;
+        let kept = view.app(APP).and_then(|app| app.offer.as_ref());
+        let kept = kept.filter(|offer| view.service(&offer.service).is_none());
+        let failure = home
             .offer()
+            .map(|(_, failure)| failure)
+            .or(kept.map(|offer| &offer.failure))
             .expect("a failed update has migrated the data, and no restore is offered");
         assert_eq!(failure.volumes(), VOLUMES, "the offered restore lacks a volume");
         for offered in &failure.snapshots {

@@ -11,11 +11,12 @@ mod guard;
 mod way_back;
 
 pub use guard::{GuardOptions, Protection, guard_change, join_updates, protection};
+pub(super) use way_back::prefer;
 pub use way_back::served_services;
 
 use super::data::{self, Copies};
 use super::update::{self, MAX_PULLS, cancel, progress};
-use super::{record, saving, watch};
+use super::{offers, record, saving, watch};
 use crate::apps::{self, health};
 use crate::constraint_enforcer::can_hold;
 use crate::draft::Draft;
@@ -23,7 +24,7 @@ use crate::operations::claims::{self, Conflict, Resource};
 use crate::operations::{Failure, Next, Outcome, add_note, stops};
 use crate::orchestrator::update::bump_version;
 use management::{Action, AppChange, ChangeEnding, FailureKind, Operation, Phase, Step};
-use model::{NodeId, Service, Timestamp, UpdateState, UpdateStatus};
+use model::{NodeId, Service, ServiceSpec, Timestamp, UpdateState, UpdateStatus};
 use spec::touches_tasks;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -46,7 +47,7 @@ pub(super) fn is_held(draft: &Draft<'_>, app: &str) -> bool {
     open_changes(draft, app).any(|(_, change)| change.is_held)
 }
 
-fn services_of(draft: &Draft<'_>, app: &str) -> Vec<Arc<Service>> {
+pub(super) fn services_of(draft: &Draft<'_>, app: &str) -> Vec<Arc<Service>> {
     let mut all = draft.members_of(app);
     all.retain(|service| service.standalone.is_none());
     all
@@ -277,6 +278,7 @@ fn release(draft: &mut Draft<'_>, operation: &mut Operation, change: &mut AppCha
         let running = draft.service(&member.id).cloned();
         let mut next = draft.unheld(&member.id);
         if let (Some(next), Some(running)) = (&mut next, &running) {
+            skip_unreleased(next, running);
             continue_from(next, running, draft.now);
         }
         member.keep(running.as_deref());
@@ -288,6 +290,24 @@ fn release(draft: &mut Draft<'_>, operation: &mut Operation, change: &mut AppCha
         });
     }
     end_earlier_watch(draft, operation, change);
+}
+
+/// A rollback starts without a backup, so it must not lead to an image that came and went during the hold. Undoing a rollback is an update.
+fn skip_unreleased(next: &mut Service, running: &Service) {
+    let state = next.update_status.as_ref().map(|status| status.state);
+    let images = [running.spec.image(), next.spec.image()];
+    if state != Some(UpdateState::RollbackStarted)
+        && next
+            .previous_spec
+            .as_ref()
+            .is_some_and(|previous| !images.contains(&previous.image()))
+        && next.spec_version > running.spec_version
+        && let Some(previous) = &mut next.previous_spec
+    {
+        ServiceSpec::clone_from(previous, &running.spec);
+        let has_moved = running.spec.registry() != next.spec.registry();
+        next.previous_registry_auth = running.registry_auth.clone().filter(|_| has_moved);
+    }
 }
 
 /// During the hold, the running service may have counted versions and runs of its own.
@@ -390,6 +410,7 @@ fn judge(draft: &mut Draft<'_>, operation: &mut Operation, change: &mut AppChang
         &mut operation.status,
         format!("the watch has ended early: {reason}"),
     );
+    offers::keep_unproven(draft, operation, &change.app);
     Next::Finish(Vec::new())
 }
 
@@ -398,6 +419,9 @@ fn succeed(draft: &mut Draft<'_>, change: &AppChange) -> Next {
     for service in services_of(draft, &change.app) {
         record::edit(draft, &service.id, |updates| updates.failure = None);
     }
+    let mut app = draft.app(&change.app);
+    (app.offer, app.unproven) = (None, None);
+    draft.set_app(app);
     Next::Finish(Vec::new())
 }
 

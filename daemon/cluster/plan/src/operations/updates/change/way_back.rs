@@ -229,7 +229,7 @@ fn replace_files<T: Clone>(own: Option<&mut Vec<T>>, newer: Option<&Vec<T>>, exi
 }
 
 /// Takes the earlier snapshot of each volume that has two: a failed image may have written to the volume in between.
-pub(super) fn prefer(snapshots: &mut Vec<AppSnapshot>, earlier: &[AppSnapshot]) {
+pub(in crate::operations::updates) fn prefer(snapshots: &mut Vec<AppSnapshot>, earlier: &[AppSnapshot]) {
     snapshots.retain(|one| earlier.iter().all(|old| old.volume != one.volume));
     snapshots.extend_from_slice(earlier);
 }
