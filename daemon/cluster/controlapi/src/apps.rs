@@ -68,6 +68,13 @@ pub fn dismiss(view: &View, id: &ServiceId, now: Timestamp) -> Result<Transactio
         .as_mut()
         .and_then(|updates| updates.failure.take());
     if failure.is_some() {
+        let app = view.app(service.app());
+        if let Some(app) = app.filter(|app| app.offer.as_ref().is_some_and(|offer| offer.service == *id)) {
+            transaction.update(App {
+                offer: None,
+                ..App::clone(app)
+            });
+        }
         service.meta.updated_at = now;
         transaction.update(service);
     }
@@ -105,6 +112,8 @@ pub fn protected_snapshots(view: &View) -> Vec<String> {
         let rehearsed = status.rehearsal.iter().flat_map(|progress| &progress.volumes);
         all.extend(rehearsed.map(|(_, backup)| backup.snapshot.clone()));
     }
+    all.sort_unstable();
+    all.dedup();
     all
 }
 

@@ -296,7 +296,7 @@ fn every_kind_of_service_goes_back_whichever_leader_ends() {
             "mount=replicated",
             "mount=rows action=rollback",
         ] {
-            let [old, new] = ["ok:1", "crash:1 memory=10"].map(|image| format!("db image={image} {words}"));
+            let [old, new] = ["ok:1", "crash:1 attempts=99"].map(|image| format!("db image={image} {words}"));
             fails_and_goes_back(&[&old], &[&new], is_short_lived);
         }
     }

@@ -59,6 +59,8 @@ pub struct Home {
     pub jobs: Jobs,
     /// The volumes that were restored since the app last ran, each with [`Snapshot::step`].
     rewound: BTreeMap<String, usize>,
+    /// The first step of a backup since the volumes have last changed, while no program runs on them.
+    idle_step: Option<usize>,
     /// The app's complete snapshots that were made of volumes of two moments.
     pub saved_mixtures: Vec<String>,
     snapshots: Vec<Snapshot>,
@@ -104,6 +106,7 @@ impl Home {
             anonymous: Vec::new(),
             jobs: Jobs::default(),
             rewound: BTreeMap::new(),
+            idle_step: None,
             saved_mixtures: Vec::new(),
             snapshots: Vec::new(),
             listing: Vec::new(),
@@ -157,6 +160,9 @@ impl Home {
         }
         simulated.pass(SECOND);
         self.note_swaps();
+        if self.uses_data() {
+            self.idle_step = None;
+        }
         // A task of a bad release runs only up to the next statement.
         self.judge(None);
         for task in self.running("shop_web") {

@@ -224,15 +224,18 @@ pub fn placed(simulated: &SimulatedCluster, next: &View, task: &str, board: &str
     for need in LabelOptions::checked(&service.spec.labels).depends_on {
         let found = simulated.view.services().find(|other| other.spec.called(&need));
         let found = found.unwrap_or_else(|| panic!("{task} is placed without {need}"));
-        let good = if found.spec.is_job() {
-            TaskState::Complete
-        } else {
-            TaskState::Running
+        let policy = found.spec.task_template.restart_policy.as_ref();
+        let may_end =
+            policy.is_some_and(|policy| policy.condition.unwrap_or_default() != model::RestartCondition::Any);
+        let is_good = |state| match state {
+            TaskState::Complete => found.spec.is_job() || may_end,
+            TaskState::Running => !found.spec.is_job(),
+            _ => false,
         };
         let there = simulated
             .view
             .tasks_of_service(&found.id)
-            .any(|task| simulated.seen(task).state == good);
+            .any(|task| is_good(simulated.seen(task).state));
         assert!(
             there,
             "{task} is placed though {need} does not run at {}",

@@ -206,7 +206,7 @@ impl User {
     fn update_app(&mut self) {
         self.publish("web");
         let update = self.owner.home.publish(&[]);
-        let id = model::OperationId::generate(&mut self.owner.rng);
+        let id = model::OperationId::generate(&mut self.owner.home.simulated.rng);
         self.send(Request::CreateOperation(id, Box::new(update)));
     }
 
@@ -392,9 +392,12 @@ impl User {
 
     /// Asks for the review first, as clients do. Exactly the requests that the review stops must yield no transaction.
     fn send(&mut self, mut request: Request) -> bool {
-        let (home, rng) = (&mut self.owner.home, &mut self.owner.rng);
+        let home = &mut self.owner.home;
         home.judge(None);
-        let review = home.cluster().public().review(request.clone(), rng);
+        let review = home
+            .cluster()
+            .public()
+            .review(request.clone(), &mut home.simulated.rng);
         let told = review.consequences.unwrap_or_default();
         for one in &told {
             println!("  {:?}: {}", one.verdict, one.text);
@@ -408,7 +411,12 @@ impl User {
             }
         }
         let (before, is_admin) = (home.simulated.view.clone(), self.role == AccessRole::Admin);
-        let decision = request.decide(&before, &home.simulated.reports, home.simulated.now, rng);
+        let decision = request.decide(
+            &before,
+            &home.simulated.reports,
+            home.simulated.now,
+            &mut home.simulated.rng,
+        );
         assert_eq!(
             decision.is_err(),
             review.refusal.is_some() || unanswered.is_some(),

@@ -99,11 +99,15 @@ impl Home {
         self.snapshots[restore.snapshot.parse::<usize>().unwrap()]
     }
 
-    /// The volumes of one step are saved at one moment. Programs write between two steps.
+    /// The volumes of one step are saved at one moment. Programs that run write between two steps.
     fn save_shares(&mut self, shares: &[(NodeId, Save)]) -> Vec<SavedVolume> {
         disks::step(&mut self.simulated);
         let step = self.snapshots.len();
         let (moment, mut saved) = (SnapshotTag::Moment.with(step), Vec::new());
+        let step = match self.uses_data() {
+            true => step,
+            false => *self.idle_step.get_or_insert(step),
+        };
         for (node, share) in shares {
             saved.extend(self.save_anonymous(node, share, step));
             let names = VOLUMES
@@ -211,6 +215,7 @@ impl Home {
             false => self.migrated.remove(name),
         };
         self.rewound.insert(name.clone(), snapshot.step);
+        self.idle_step = None;
         self.restored.push(snapshot);
     }
 }
