@@ -7,14 +7,13 @@ use spec::{LabelOptions, NamespaceMode, capability_name};
 use state::View;
 use std::collections::BTreeSet;
 
-/// Capabilities that may be added: those that containers have anyway (Docker's), and two that stay within them.
-const HARMLESS: [&str; 16] = [
+/// The capabilities that every container has. A spec adds them again after it has dropped all.
+pub(crate) const DEFAULT_CAPABILITIES: [&str; 14] = [
     "AUDIT_WRITE",
     "CHOWN",
     "DAC_OVERRIDE",
     "FOWNER",
     "FSETID",
-    "IPC_LOCK",
     "KILL",
     "MKNOD",
     "NET_BIND_SERVICE",
@@ -24,8 +23,9 @@ const HARMLESS: [&str; 16] = [
     "SETPCAP",
     "SETUID",
     "SYS_CHROOT",
-    "SYS_NICE",
 ];
+/// Further capabilities that stay within a container.
+const HARMLESS: [&str; 2] = ["IPC_LOCK", "SYS_NICE"];
 
 /// The default ports of the web page and the Engine API. To browsers, a service that publishes the page's port is the page: they would
 /// send it the sessions of signed-in users.
@@ -143,7 +143,8 @@ fn of_container(container: &ContainerSpec) -> Vec<Access> {
         .iter()
         .flatten()
         .map(|name| capability_name(name));
-    let harmful = added.filter(|name| !HARMLESS.contains(&name.as_str()));
+    let harmful = added
+        .filter(|name| !DEFAULT_CAPABILITIES.contains(&name.as_str()) && !HARMLESS.contains(&name.as_str()));
     all.extend(harmful.map(|name| Access::new(format!("the capability {name}"), &name)));
     let privileges = container.privileges.clone().unwrap_or_default();
     let is_other = |mode: Option<&str>| mode.is_some_and(|mode| !mode.is_empty() && mode != "default");

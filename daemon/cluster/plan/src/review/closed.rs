@@ -1,7 +1,9 @@
-//! What a change has closed stays closed for the services of before, during the change's hold and after its failure. Nobody can be asked then.
+//! Limits an app's previous services during a change's hold and after its failure. They must not reopen what the change has closed, as
+//! no user can be asked at those times.
 
 use super::board_access::{self, Access};
-use model::{BackupPlace, Mount, PortConfig, Reference, Service, ServiceSpec};
+use super::exposure::{has_same_program, is_below};
+use model::{BackupPlace, Mount, PortConfig, Service, ServiceSpec};
 use spec::owner_settings::REACH_LABEL;
 use spec::{LabelOptions, PortExposure, ROUTE_LABEL, SIGN_IN_LABEL, TUNNEL_LABEL, routes_of};
 use state::View;
@@ -11,11 +13,10 @@ const EXCEPT_LABEL: &str = "bramble.sign_in.except";
 
 /// The same service among the app's newest, or the service that runs its program under another name.
 fn successor<'a>(earlier: &Service, newest: &[&'a Service]) -> Option<&'a Service> {
-    let program = |service: &Service| Reference::lenient(service.spec.image()).familiar_name();
     let all = || newest.iter().copied();
     all()
         .find(|one| one.id == earlier.id || one.spec.name == earlier.spec.name)
-        .or_else(|| all().find(|one| program(one) == program(earlier)))
+        .or_else(|| all().find(|one| has_same_program(one, earlier)))
 }
 
 /// Makes an earlier service no more open to the internet, and no less guarded, than the app's newest services.
@@ -75,12 +76,6 @@ fn set_label(spec: &mut ServiceSpec, key: &str, value: &str) {
 
 /// Only the paths that both specs exempt stay without a sign-in.
 fn require_sign_in(spec: &mut ServiceSpec, own: &LabelOptions, exempt: &[String]) {
-    let is_below = |path: &String, others: &[String]| {
-        let mut rests = others
-            .iter()
-            .filter_map(|other| path.strip_prefix(other.as_str()));
-        rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
-    };
     if own.sign_in && own.open_paths.iter().all(|path| is_below(path, exempt)) {
         return;
     }

@@ -1,7 +1,8 @@
 //! Whether each program keeps its files, and has them to itself. The rules on single specs are in `spec`, for clients of an earlier leader.
 
-use super::existing_data::{data_of, is_plain_volume, mounts};
+use super::existing_data::{data_of, is_plain_volume};
 use super::{Places, Proposal, Way, Written, place_in_project};
+use crate::apps::anonymous::mounts;
 use management::ConsequenceKind::{AbandonedData, OtherData, SecondWriter};
 use management::{Consequence, Verdict};
 use model::{Mount, RestartName, Service, ServiceSpec, UpdateOrder, first_names};
@@ -22,7 +23,7 @@ pub(super) fn consequences(change: &Proposal<'_>, written: &[Written<'_>]) -> Ve
         {
             let is_new_path = places.is_some_and(|places| !places.contains_key(&other.target));
             // A plan names the anonymous volume that the tasks have had at this path all along.
-            if !(is_new_path && other.after.as_deref().is_some_and(is_anonymous)) {
+            if !(is_new_path && other.after.as_deref().is_some_and(model::is_anonymous_name)) {
                 unnamed.remove(&other.before);
                 all.push(one.consequence(OtherData, Verdict::Question, &other.target, other.to_string()));
             }
@@ -36,10 +37,6 @@ pub(super) fn consequences(change: &Proposal<'_>, written: &[Written<'_>]) -> Ve
     }
     all.extend(abandoned(change, unnamed));
     all
-}
-
-fn is_anonymous(volume: &str) -> bool {
-    volume.len() == 64 && volume.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// The places of the app's services, and those places of its removed services that may still have files.

@@ -1,6 +1,7 @@
 //! The data that an app has before a change. It outlasts the app's services, and its versions too.
 
 use super::{Proposal, Written};
+use crate::apps::anonymous::mounts;
 use management::AppImage;
 use model::{Contents, FOLDER_LABEL, LocalCopy, Mount, Service, VolumeUser};
 use spec::LabelOptions;
@@ -9,11 +10,6 @@ use std::collections::BTreeSet;
 /// False of a folder, and of a template.
 pub(super) fn is_plain_volume(source: &str) -> bool {
     !source.starts_with('/') && !source.contains("{{")
-}
-
-pub(super) fn mounts(service: &Service) -> impl Iterator<Item = &Mount> {
-    let container = service.spec.task_template.container_spec.iter();
-    container.flat_map(|container| container.mounts.iter().flatten())
 }
 
 /// The volumes and folders that a service writes to, unless they are caches.

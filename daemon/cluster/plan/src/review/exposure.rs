@@ -77,7 +77,7 @@ fn counterpart<'v>(view: &'v View, service: &Service) -> Option<&'v Service> {
     found.map(|found| &**found)
 }
 
-fn has_same_program(one: &Service, other: &Service) -> bool {
+pub(super) fn has_same_program(one: &Service, other: &Service) -> bool {
     let [one, other] = [one, other].map(|service| model::Reference::lenient(service.spec.image()));
     one.familiar_name() == other.familiar_name()
 }
@@ -255,19 +255,23 @@ fn described(entrances: &[&Entrance]) -> String {
     first_names(&phrases)
 }
 
+/// True if a URL's path is one of these paths, or lies below one.
+pub(super) fn is_below(path: &str, others: &[String]) -> bool {
+    let mut rests = others
+        .iter()
+        .filter_map(|other| path.strip_prefix(other.as_str()));
+    rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
 /// True if the entrance lets in a request that a sign-in with these exempt paths would stop.
 fn asks_less(entrance: &Entrance, exempt: Option<&[String]>) -> bool {
     let Some(exempt) = exempt else {
         return false;
     };
-    let was_exempt = |path: &String| {
-        let mut rests = exempt.iter().filter_map(|old| path.strip_prefix(old.as_str()));
-        rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
-    };
     entrance
         .sign_in
         .as_ref()
-        .is_none_or(|paths| !paths.iter().all(was_exempt))
+        .is_none_or(|paths| !paths.iter().all(|path| is_below(path, exempt)))
 }
 
 /// True if `old` let in all requests that `new` does.

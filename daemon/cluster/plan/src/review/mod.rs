@@ -6,6 +6,7 @@
 //! secrets    a new password on old data
 //! exposure   more people, or less proof
 //! access     more of the board, or of the cluster's secrets   board_access: what a spec asks for; mark: what boards enforce
+//! closed     what an update must not reopen when it goes back
 //! ```
 //! `controlapi` applies it to the transactions of requests, and the planner to updates of images.
 
@@ -20,6 +21,7 @@ mod mark;
 mod secrets;
 
 pub use access::{secret_refusal, wish_refusal};
+pub(crate) use board_access::DEFAULT_CAPABILITIES;
 pub use mark::{keeps_foreign_settings, mark, mark_stored};
 
 use crate::Reports;

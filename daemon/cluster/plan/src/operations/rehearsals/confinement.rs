@@ -3,6 +3,7 @@
 use crate::apps::anonymous::mounts;
 use crate::draft::Draft;
 use crate::new_task;
+use crate::review::DEFAULT_CAPABILITIES;
 use management::REHEARSE_LABEL;
 use model::{
     ContainerSpec, Mount, NetworkAttachmentConfig, ResourceRequirements, Service, Task, TaskState, Ulimit,
@@ -11,23 +12,6 @@ use spec::{NamespaceMode, capability_name};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The capabilities that every container has. A spec adds them again after it has dropped all.
-const CAPABILITIES: [&str; 14] = [
-    "AUDIT_WRITE",
-    "CHOWN",
-    "DAC_OVERRIDE",
-    "FOWNER",
-    "FSETID",
-    "KILL",
-    "MKNOD",
-    "NET_BIND_SERVICE",
-    "NET_RAW",
-    "SETFCAP",
-    "SETGID",
-    "SETPCAP",
-    "SETUID",
-    "SYS_CHROOT",
-];
 /// The limits that grant neither a priority over other programs nor pinned memory.
 const ULIMITS: [&str; 11] = [
     "core",
@@ -48,7 +32,7 @@ const TIME_ZONE: [&str; 3] = ["/etc/localtime", "/etc/timezone", "/usr/share/zon
 const ONLINE_IMAGES: [&str; 2] = ["tailscale/tailscale", "cloudflare/cloudflared"];
 
 fn is_harmless(capability: &str) -> bool {
-    CAPABILITIES.contains(&capability_name(capability.trim()).as_str())
+    DEFAULT_CAPABILITIES.contains(&capability_name(capability.trim()).as_str())
 }
 
 pub(super) fn capabilities(mut added: Vec<String>) -> Vec<String> {
