@@ -59,7 +59,7 @@ impl Outcome {
         })
     }
 
-    /// Its word for people.
+    /// The word that lists of versions show.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Ran => "ran",

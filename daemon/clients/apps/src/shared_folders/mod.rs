@@ -3,6 +3,8 @@
 //! The translation gives each folder a volume. Here, a folder inside an existing volume becomes a subpath of that volume, and existing
 //! volumes inside a folder are mounted at their places. A folder that has a volume keeps it, so no files ever have to move.
 
+mod home;
+mod inner;
 mod known;
 #[cfg(test)]
 mod tests;
@@ -13,13 +15,14 @@ use crate::source::Source;
 use crate::translate::{Wanted, WantedService};
 use crate::{data, lines, paths};
 use known::SharedFolder;
-use model::{FOLDER_LABEL, Mount, STACK_LABEL, Service, ServiceSpec, VolumeOptions, first_names};
+use model::{FOLDER_LABEL, Mount, STACK_LABEL, Service, ServiceSpec, first_names};
 use std::collections::BTreeSet;
 use std::path::Path;
 
 /// A folder's mounts: the index of the service, and the mount as it was translated.
 type Uses = Vec<(usize, Mount)>;
 
+/// An app's services while their shared folders get volumes.
 struct Sharing<'a> {
     app: &'a str,
     source: &'a Source,
@@ -215,115 +218,6 @@ impl<'a> Sharing<'a> {
             .then(|| format!("that volume is on {board}, where {key} may not run. Bring both to one board with bramble volume move"))
     }
 
-    /// The folder whose volume has the files of `folder`: an existing one around it, or else the folder itself.
-    fn choose_home(&mut self, folder: &SharedFolder, uses: &Uses) -> SharedFolder {
-        let is_mounted = |home: &SharedFolder| {
-            let mut current = self
-                .cluster
-                .services_of(self.app)
-                .flat_map(|service| mounts(&service.spec));
-            current.any(|mount| is_of(mount, &home.volume) && Some(subpath(mount)) == home.path_to(folder))
-        };
-        let sources = self
-            .cluster
-            .current_version()
-            .into_iter()
-            .map(|version| &version.source);
-        let substitute = sources
-            .chain([self.source])
-            .find_map(|source| source.volumes.get(&folder.volume));
-        let own = substitute.unwrap_or(&folder.volume);
-        let around = self
-            .known
-            .iter()
-            .filter(|outer| outer.volume != *own && outer.path_to(folder).is_some());
-        let rank = |outer: &&SharedFolder| {
-            (
-                !is_mounted(outer),
-                outer.path_to(folder).map(str::len),
-                !self.written.contains(&outer.volume),
-                outer.is_at_unknown_place(),
-            )
-        };
-        let Some(outer) = around.min_by_key(rank).cloned() else {
-            return folder.clone();
-        };
-        if is_mounted(&outer) && !is_mounted(folder) && substitute.is_none() && !uses.is_empty() {
-            return outer;
-        }
-        let (path, title) = (&folder.path, self.title(&outer.volume));
-        let remedy = match outer.path_to(folder) {
-            Some("") => format!("mount {} here as an external volume", outer.volume),
-            _ => format!("mount {path} in the other app too"),
-        };
-        let why = if uses.is_empty()
-            || self
-                .source
-                .files
-                .keys()
-                .any(|file| paths::below(path, file).is_some())
-        {
-            format!(
-                "the app brings its own contents for that folder. To share it, mount {} as an external volume",
-                outer.volume
-            )
-        } else if self.cluster.volumes.contains(own) || self.written.contains(own) {
-            if self
-                .users(&outer.volume)
-                .iter()
-                .all(|user| user.spec.task_template.mounts_volume(own))
-            {
-                return folder.clone();
-            }
-            format!("its files are in the volume {own} already. To share the folder, {remedy}")
-        } else {
-            let obstacle = uses
-                .iter()
-                .find_map(|(index, _)| self.obstacle(*index, &outer.volume));
-            match obstacle.filter(|_| !self.written.contains(&outer.volume)) {
-                Some(obstacle) => {
-                    format!("{obstacle}. If this version is deployed before that, also {remedy}")
-                }
-                None => return outer,
-            }
-        };
-        self.report(
-            Severity::Warning,
-            folder,
-            format!("{path} is not shared with {}, {title}: {why}.", outer.path),
-        );
-        folder.clone()
-    }
-
-    /// Points a folder's mount at its home.
-    fn mount_home(&mut self, index: usize, translated: &Mount, folder: &SharedFolder, home: &SharedFolder) {
-        let (at, part) = (target(translated), home.path_to(folder).unwrap_or_default());
-        let current = self.current(index, at);
-        // The review leaves the subpaths of shared folders to this translation.
-        if current.is_some_and(|old| {
-            is_of(old, &home.volume) && subpath(old) != part && old.read_only != Some(true)
-        }) {
-            let text = format!(
-                "{}: the program no longer finds its files at {at}: it gets another folder of the volume {}.",
-                self.services[index].key, home.volume
-            );
-            self.report(Severity::Question, folder, text);
-        }
-        // A label would restart a service of an earlier release.
-        if home.volume == folder.volume && self.is_of_earlier_release(index, translated) {
-            return;
-        }
-        for mount in mounts_mut(&mut self.services[index].spec)
-            .iter_mut()
-            .filter(|mount| target(mount) == at)
-        {
-            mount.source = Some(home.volume.clone());
-            let options = mount.volume_options.get_or_insert_default();
-            options.subpath = (!part.is_empty()).then(|| part.to_owned());
-            options.labels.get_or_insert_default().extend(home.labels());
-        }
-    }
-
     /// True if the running service has a folder's own volume, or its substitute, without a label.
     fn is_of_earlier_release(&self, index: usize, translated: &Mount) -> bool {
         let own = translated.source.as_ref();
@@ -333,37 +227,6 @@ impl<'a> Sharing<'a> {
             .and_then(|version| version.source.volumes.get(own?));
         self.current(index, target(translated))
             .is_some_and(|old| old.source.as_ref() == substitute.or(own) && !is_labelled(old))
-    }
-
-    /// Says where a folder's files are.
-    fn describe(&mut self, folder: &SharedFolder, home: &SharedFolder, uses: &Uses) {
-        let path = &folder.path;
-        if uses.is_empty() {
-            return;
-        }
-        if home.volume != folder.volume || !self.users(&home.volume).is_empty() {
-            let text = format!("{path} is shared: its files are in {}.", self.title(&home.volume));
-            return self.report_shared(folder, home, text);
-        }
-        if path.starts_with('/') {
-            let text = format!(
-                "Boards can't keep files at {path}, so the volume {} takes its place, for all apps.",
-                home.volume
-            );
-            self.report(Severity::Note, folder, text);
-        }
-        let is_written = self
-            .services
-            .iter()
-            .flat_map(|service| mounts(&service.spec))
-            .any(|mount| is_of(mount, &home.volume) && mount.read_only != Some(true));
-        if !is_written && self.known.iter().all(|inner| folder.path_to(inner).is_none()) {
-            let text = format!(
-                "{path} is empty, and no service writes to it. Upload files to the volume {}, or deploy an app that writes there.",
-                home.volume
-            );
-            self.report(Severity::Warning, folder, text);
-        }
     }
 
     /// A note, or a warning if the app gets a volume only because two projects are assumed to be neighbours.
@@ -379,61 +242,5 @@ impl<'a> Sharing<'a> {
             return self.report(Severity::Warning, folder, text);
         }
         self.report(Severity::Note, folder, text);
-    }
-
-    /// Mounts the existing volumes that lie inside a folder.
-    fn mount_inner(&mut self, index: usize, outer: &Mount, folder: &SharedFolder) {
-        let top = target(outer);
-        let inside = mounts(&self.services[index].spec)
-            .map(target)
-            .filter(|at| paths::below(top, at).is_some());
-        let covered: Vec<String> = inside.map(str::to_owned).collect();
-        let mut found: Vec<(String, bool, SharedFolder)> = Vec::new();
-        for inner in &self.known {
-            if let Some(rest) = folder.path_to(inner).filter(|rest| !rest.is_empty()) {
-                let at = format!("{top}/{rest}");
-                let is_new = self
-                    .current(index, &at)
-                    .is_none_or(|old| !is_of(old, &inner.volume));
-                found.push((at, is_new, inner.clone()));
-            }
-        }
-        found.retain(|(at, ..)| !covered.iter().any(|other| Path::new(at).starts_with(other)));
-        found.sort_by_key(|(at, is_new, _)| (at.clone(), *is_new));
-        found.dedup_by_key(|(at, ..)| at.clone());
-        for (at, is_new, inner) in found {
-            let (key, title) = (&self.services[index].key, self.title(&inner.volume));
-            let obstacle = self.obstacle(index, &inner.volume).or_else(|| {
-                self.is_of_earlier_release(index, outer).then(|| {
-                    format!(
-                        "that would hide its own files at {at}. Add the mount {}:{at}",
-                        inner.path
-                    )
-                })
-            });
-            if let Some(obstacle) = obstacle.filter(|_| is_new && !self.written.contains(&inner.volume)) {
-                let text = format!(
-                    "{key}: {} lacks {}, {title}: {obstacle}, and deploy again.",
-                    folder.path, inner.path
-                );
-                self.report(Severity::Warning, folder, text);
-                continue;
-            }
-            self.report_shared(
-                folder,
-                &inner,
-                format!("{} contains {}, {title}.", folder.path, inner.path),
-            );
-            mounts_mut(&mut self.services[index].spec).push(Mount {
-                volume_options: Some(VolumeOptions {
-                    no_copy: Some(true),
-                    labels: Some(inner.labels()),
-                    ..VolumeOptions::default()
-                }),
-                source: Some(inner.volume),
-                target: Some(at),
-                ..outer.clone()
-            });
-        }
     }
 }

@@ -8,8 +8,8 @@ use spec::{LabelOptions, UpdateBackup};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Slots of a service without tasks whose volumes are looked for.
-const MAX_SLOTS: u64 = 64;
+/// The least number of slots whose volumes are looked for: a service that was scaled down has left volumes behind.
+const MIN_SLOTS: u64 = 64;
 
 /// Volumes by name, each with a board whose copy the service writes to.
 pub(super) type Copies = BTreeSet<(String, NodeId)>;
@@ -97,7 +97,7 @@ pub(super) fn of_change(draft: &Draft<'_>, running: &[Arc<Service>], wanted: &[A
             own.update.backup
         };
         let mut task = new_task::sample(draft, service);
-        for slot in 1..=service.spec.replicas().unwrap_or(1).max(MAX_SLOTS) {
+        for slot in 1..=service.spec.replicas().unwrap_or(1).max(MIN_SLOTS) {
             task.slot = Some(slot);
             let is_due = |mount: &&Mount| {
                 slot == 1

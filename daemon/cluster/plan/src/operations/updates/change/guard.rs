@@ -6,42 +6,26 @@
 //! | before the new tasks run | joins if its data is saved, else as below | joins |
 //! | later in the watch | a second operation, which ends the first at its release | ends the watch, unless it only scales or labels |
 
-use super::super::{data, record, update};
-use super::{members, services_of};
+use super::differences::{Difference, differences, is_update_of, version_in, writes_service_of};
+use super::protection::obstacle;
+use super::release::show_progress;
+use super::{members, services_in};
 use crate::Reports;
 use crate::apps::health;
 use crate::draft::Draft;
+use crate::operations::updates::{data, record, update};
 use management::{
-    AppChange, AppVersion, ChangeEnding, ChangedService, Operation, OperationSpec, OperationState, Phase,
-    UpdateApp,
+    AppChange, ChangeEnding, ChangedService, Operation, OperationSpec, OperationState, Phase, UpdateApp,
 };
 use model::errdefs::Error;
-use model::{BackupPlace, OperationId, Service, ServiceId, ServiceSpec, Timestamp};
+use model::{OperationId, Service, ServiceSpec, Timestamp};
 use rand::Rng;
 use spec::{CONFINED, is_confined, touches_tasks};
-use state::{Change, Format, Kind as _, Object, Transaction, View};
+use state::{Change, Object, Transaction, View};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Bytes of the specs that an operation keeps as the way back. The operation is written at each of its steps.
-const MAX_WAY_BACK: usize = 512 << 10;
-
-/// What an update would do for an app's data.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Protection {
-    /// The reason why the change can't run as an update: its tasks are replaced at once, and nothing is saved.
-    pub obstacle: Option<String>,
-    /// True if backups are set up.
-    pub has_backups: bool,
-    /// The names of the volumes that are saved first.
-    pub saved: Vec<String>,
-    /// The data that can't be saved, as phrases: `the folder /srv/photos`.
-    pub unsaved: Vec<String>,
-    /// The same for the data that the label `bramble.update.backup` exempts.
-    pub waived: Vec<String>,
-}
-
-/// The particulars of a guarded change.
+/// The options of [`guard_change`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GuardOptions {
     /// The number of the version that a deployment stores.
@@ -50,52 +34,7 @@ pub struct GuardOptions {
     pub skips_backup: bool,
 }
 
-/// What [`guard_change`] would save before an app's services go from one view to the other.
-pub fn protection(
-    before: &View,
-    after: &View,
-    reports: &Reports,
-    app: &str,
-    now: Timestamp,
-    rng: &mut impl Rng,
-) -> Protection {
-    let draft = Draft::new(before, reports, now, rng);
-    let found = data::of_change(&draft, &services_in(before, app), &services_in(after, app));
-    let (obstacle, mut saved) = (obstacle(&draft, app), data::names(&found.copies));
-    let mut unsaved = Vec::from_iter(found.unsaved);
-    if obstacle.is_some() {
-        unsaved.extend(saved.drain(..).map(|name| format!("the volume {name}")));
-    }
-    Protection {
-        obstacle,
-        has_backups: draft.backup_secret(BackupPlace::First).is_some(),
-        saved,
-        unsaved,
-        waived: Vec::from_iter(found.waived),
-    }
-}
-
-fn obstacle(draft: &Draft<'_>, app: &str) -> Option<String> {
-    let services = services_of(draft, app);
-    let sizes = services.iter().map(|service| state::size(&service.spec));
-    if sizes.fold(0, usize::saturating_add) > MAX_WAY_BACK {
-        return Some(format!(
-            "the specs of {app} have over {} kB: put large data into configs or volumes",
-            MAX_WAY_BACK / 1_000
-        ));
-    }
-    crate::operations::check_managers(draft, Format::Claims).err()
-}
-
-fn services_in(view: &View, app: &str) -> Vec<Arc<Service>> {
-    let all = view
-        .members_of(app)
-        .filter(|service| service.standalone.is_none());
-    all.filter_map(|service| view.service(&service.id).cloned())
-        .collect()
-}
-
-/// Makes a transaction's changes of an app's services run as an update. Does nothing if there is a [`Protection::obstacle`].
+/// Makes a transaction's changes of an app's services run as an update. Does nothing if there is a [`super::Protection::obstacle`].
 ///
 /// # Errors
 /// If the transaction does not fit the view.
@@ -219,57 +158,7 @@ pub fn join_updates(
     Ok(())
 }
 
-fn written(change: &Change) -> Option<&Object> {
-    match change {
-        Change::Create(object) | Change::Update(object) => Some(object),
-        Change::Remove(..) => None,
-    }
-}
-
-fn is_update_of(change: &Change, app: &str) -> bool {
-    matches!(written(change), Some(Object::Operation(one)) if one.change().is_some_and(|own| own.app == app))
-}
-
-fn writes_service_of(change: &Change, app: &str) -> bool {
-    matches!(written(change), Some(Object::Service(one)) if one.app() == app)
-}
-
-fn version_in(change: &Change, app: &str) -> Option<u32> {
-    let Change::Create(Object::Config(config)) = change else {
-        return None;
-    };
-    let (name, version) = AppVersion::of_config(config.spec.labels.as_ref()?)?;
-    (name == app).then_some(version.number)
-}
-
-/// A service that a transaction creates, changes or removes.
-struct Difference<'v> {
-    id: &'v ServiceId,
-    old: Option<&'v Service>,
-    new: Option<&'v Service>,
-}
-
-impl Difference<'_> {
-    fn replaces_tasks(&self) -> bool {
-        self.old
-            .zip(self.new)
-            .is_none_or(|(old, new)| touches_tasks(&old.spec, &new.spec))
-    }
-}
-
-fn differences<'v>(before: &'v View, after: &'v View, app: &str) -> Vec<Difference<'v>> {
-    let all =
-        state::changed(Service::table(before), Service::table(after)).map(|(id, old, new)| Difference {
-            id,
-            old: old.map(AsRef::as_ref),
-            new: new.map(AsRef::as_ref),
-        });
-    let is_own = |service: &Service| service.standalone.is_none() && service.app() == app;
-    all.filter(|one| one.new.or(one.old).is_some_and(is_own))
-        .collect()
-}
-
-/// The app's change that can still go back. Of two, the second is held.
+/// The app's change that can still go back. If the app has two, this is the held one, which is the later.
 fn open_change(draft: &Draft<'_>, app: &str) -> Option<(Operation, AppChange)> {
     let (operation, change) = super::open_changes(draft, app).max_by_key(|(_, change)| change.is_held)?;
     Some((operation.clone(), change.clone()))
@@ -301,7 +190,7 @@ fn watched_update(draft: &Draft<'_>, app: &str) -> Option<(Operation, AppChange)
     })
 }
 
-/// True until the change's new tasks run. Such specs are no way back.
+/// True until the change's new tasks run. Until then, a later change must not go back to its specs.
 fn is_unproven(draft: &Draft<'_>, change: &AppChange) -> bool {
     change.is_held
         || change.ending.is_some()
@@ -390,7 +279,7 @@ fn announce_hold(transaction: &mut Transaction, id: &OperationId, change: &AppCh
         {
             let message =
                 format!("update waits for its images and its backup: see bramble operation follow {id}");
-            super::show_progress(service, message, now);
+            show_progress(service, message, now);
         }
     }
 }

@@ -130,7 +130,7 @@ pub fn served_services(view: &View) -> Table<Service> {
     all
 }
 
-/// None of an added service, and of a service that a user has removed since.
+/// The service with its previous spec; none if the change has added the service, or a user has removed it since.
 fn restored(draft: &Draft<'_>, member: &ChangedService, current: Option<Service>) -> Option<Service> {
     let mut back = member.previous.as_deref()?.clone();
     let Some(mut service) = current else {
@@ -234,7 +234,7 @@ pub(in crate::operations::updates) fn prefer(snapshots: &mut Vec<AppSnapshot>, e
     snapshots.extend_from_slice(earlier);
 }
 
-/// Offers the data of before. An app has one offer, which a second failure extends.
+/// Offers to restore the data from before the update. An app has one offer, which a second failure extends.
 pub(super) fn record_failure(
     draft: &mut Draft<'_>,
     operation: &Operation,
@@ -257,7 +257,7 @@ pub(super) fn record_failure(
     let services = services_of(draft, &change.app);
     for service in &services {
         if let Some(earlier) = record::failure(service) {
-            // The earlier offer says all, and its restore may be under way.
+            // This failure adds no snapshot, and the earlier offer's restore may be under way.
             if failure.snapshots.is_empty() && !earlier.snapshots.is_empty() {
                 return;
             }
