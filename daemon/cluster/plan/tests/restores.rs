@@ -252,6 +252,26 @@ fn a_service_gets_its_anonymous_volume_back_under_a_name() {
 }
 
 #[test]
+fn an_operation_that_is_undone_after_its_stop_leaves_a_service_on_its_anonymous_volume() {
+    type Way = fn(&mut Home) -> OperationSpec;
+    let ways: [Way; 2] = [|home| home.last_restore().unwrap(), |home| home.publish(&["web"])];
+    for way in ways {
+        let home = &mut divided_home();
+        crate::rehearsals::give_anonymous(home, "shop_web", "a", 100);
+        home.back_up();
+        let volume = anonymous_volume_name(&container_id(&home.running("shop_web")[0].id), "/spool");
+        home.simulated.disks.rows.insert((node_id(3), volume.clone()), 1);
+        let spec = way(home);
+        let id = home.start(&spec).unwrap();
+        home.until("the stop", |home| home.running("shop_web").is_empty());
+        home.cancel(&id).unwrap();
+        home.until("the next task", |home| !home.running("shop_web").is_empty());
+        assert!(home.running("shop_web")[0].spec.mounts_volume(&volume));
+        assert!(home.operation(&id).status.notes.concat().contains(&volume));
+    }
+}
+
+#[test]
 fn the_restore_after_a_failed_update_has_the_anonymous_volumes_too() {
     let home = &mut Home::new(1, Some(2));
     crate::rehearsals::give_anonymous(home, "shop_mail", "a", 100);

@@ -13,6 +13,7 @@ mod disaster_recovery;
 mod failure;
 mod followers;
 mod imports;
+mod left_volumes;
 mod lifecycle;
 mod lost_volumes;
 mod moves;
@@ -113,10 +114,14 @@ fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
             Vec::new()
         }
         OperationSpec::UpdateApp(spec) => {
+            left_volumes::hand_back(draft, operation);
             updates::update::undo(draft, operation, spec);
             Vec::new()
         }
-        OperationSpec::RestoreApp(spec) => restores::app::undo(draft, operation, spec),
+        OperationSpec::RestoreApp(spec) => {
+            left_volumes::hand_back(draft, operation);
+            restores::app::undo(draft, operation, spec)
+        }
         OperationSpec::ProtectApp(_) => {
             apps::protect::undo(draft, operation);
             Vec::new()

@@ -98,7 +98,7 @@ pub(super) fn dependants_in_move(draft: &Draft<'_>, spec: &Move) -> Vec<ServiceI
         .collect()
 }
 
-fn is_held_by(draft: &Draft<'_>, operation: &Operation, task: &Task) -> bool {
+pub(super) fn is_held_by(draft: &Draft<'_>, operation: &Operation, task: &Task) -> bool {
     match &operation.spec {
         _ if task.is_standalone() => false,
         OperationSpec::RestoreApp(_) => followers::mounts_any(task, held_volumes(operation)),

@@ -3,7 +3,7 @@
 use crate::dependencies::dependants;
 use crate::draft::Draft;
 use crate::orchestrator::update::bump_version;
-use model::{Mount, MountPoint, Service, ServiceId, UpdateState, VolumeOptions};
+use model::{Mount, MountPoint, Service, ServiceId, UpdateState, VolumeOptions, is_anonymous_name};
 use std::collections::BTreeSet;
 
 /// Makes a service mount a named volume where it had an anonymous volume.
@@ -13,14 +13,14 @@ pub(in crate::operations) fn mount(draft: &mut Draft<'_>, point: &MountPoint, vo
         return;
     };
     let is_there = |mount: &Mount| mount.target.as_deref() == Some(point.target.as_str());
+    // After an operation was undone, a service mounts its anonymous volume by the generated name.
+    let is_anonymous =
+        |mount: &Mount| mount.is_anonymous() || mount.source.as_deref().is_some_and(is_anonymous_name);
     draft.edit_all_specs(&service.id, &|service| {
         let container = service.spec.task_template.container_spec.get_or_insert_default();
         let mounts = container.mounts.get_or_insert_default();
         // The owner has mounted something else there since.
-        if mounts
-            .iter()
-            .any(|mount| is_there(mount) && !mount.is_anonymous())
-        {
+        if mounts.iter().any(|mount| is_there(mount) && !is_anonymous(mount)) {
             return;
         }
         let old = mounts

@@ -11,7 +11,7 @@ use super::readiness;
 use super::update::{Member, cancel, progress, skips_backup};
 use crate::draft::Draft;
 use crate::operations::claims::{self, Resource};
-use crate::operations::{Failure, Next, Outcome, add_note, backups, opening, stops};
+use crate::operations::{Failure, Next, Outcome, add_note, backups, left_volumes, opening, stops};
 use crate::orchestrator::update::settings::start_limit;
 use jiff::SignedDuration;
 use management::{AppStop, Backup, Operation, Phase, SavedVolume};
@@ -122,6 +122,7 @@ pub(super) fn after_pass(
         }
     }
     note_snapshots(draft, operation, copies)?;
+    left_volumes::note(draft, operation);
     Ok(None)
 }
 
