@@ -61,8 +61,13 @@ pub async fn find_snapshot(
         Some(id) => choice::by_id(&listing.snapshots, volume, id).map(|one| (one.clone(), None)),
         None => last_snapshot(&listing.candidates(), volume),
     };
-    let found = places::search(api_client, place, pick).await?;
+    let mut found = places::search(api_client, place, pick).await?;
     let (backup, notice) = found.backup;
+    if id.is_none() && found.settings.place.is_first() {
+        found
+            .notices
+            .extend(Box::pin(places::newer_at_second(api_client, &backup)).await);
+    }
     Ok(Found {
         settings: found.settings,
         backup,

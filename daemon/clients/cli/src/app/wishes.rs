@@ -204,9 +204,12 @@ async fn recover(
         ),
         newer => newer?,
     };
-    if let Some(offer) = offer.filter(|offer| !offer.backups.is_empty()) {
+    let loss_of = |offer: &RecoveryOffer| {
+        status.recovery_loss(offer, &|time| time.strftime("%Y-%m-%d %H:%M UTC").to_string())
+    };
+    if let Some(offer) = offer.filter(|offer| !loss_of(offer).is_empty()) {
         let mut lines = vec![format!("The backups are from the {}.", offer.place.title())];
-        lines.extend(status.recovery_loss(offer, &|time| time.strftime("%Y-%m-%d %H:%M UTC").to_string()));
+        lines.extend(loss_of(offer));
         lines.extend(passed_over::notices(&spec.passed_over));
         let (loss, boards) = (lines.join("\n"), status.lost_boards.join(" and "));
         match is_confirmed {

@@ -2,6 +2,7 @@
 
 use super::{Context, operation, storage};
 use crate::form::{Fields, Reply};
+use crate::html::whole_app::passed_over_question;
 use crate::refusal::{Refusal, mistake, of_workflow};
 use management::{MoveApp, OperationSpec, ProtectApp, RecoverApp, api};
 use model::errdefs::Error;
@@ -25,6 +26,9 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
                 context.require(AccessRole::Admin)?;
                 let newer = Box::pin(passed_over::by_recovery(&api, spec)).await;
                 spec.passed_over = newer.map_err(of_workflow)?;
+                if !spec.passed_over.is_empty() && form.act() == "continue" {
+                    return Ok(Reply::Shown(passed_over_question(&spec.passed_over)));
+                }
             }
             let started = operation::start(context, spec).await;
             return started.map_err(|error| mistake(error, form.is_set("to").then_some("to")));
@@ -87,7 +91,7 @@ fn operation_of(form: &Fields) -> Result<OperationSpec, Refusal> {
                 sizes: sizes.collect(),
             })
         }
-        "continue" => OperationSpec::RecoverApp(RecoverApp {
+        "continue" | "continue-anyway" => OperationSpec::RecoverApp(RecoverApp {
             app,
             to: form.required("to")?.into(),
             snapshots: form

@@ -34,7 +34,7 @@ mod summary;
 mod trust;
 pub(crate) mod update;
 mod volume;
-mod whole_app;
+pub(crate) mod whole_app;
 
 pub(crate) use shell::shell;
 

@@ -10,7 +10,8 @@ use crate::view::View;
 use management::api;
 use management::{AppStatus, AppVolume, RecoveryOffer};
 use maud::{Markup, html};
-use model::{CARD, DiskState, Node, NodeState};
+use model::{AppSnapshot, CARD, DiskState, Node, NodeState};
+use workflows::backup::passed_over;
 
 const TO: &str = "/act/app";
 const MIXED: &str =
@@ -194,6 +195,19 @@ pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup 
         (choice("Board", &places))
     };
     Target(TO, &[("name", &status.app.name)]).fields(id, fields, ("continue", label))
+}
+
+/// The question before an app continues without its newest backups.
+pub(crate) fn passed_over_question(newer: &[AppSnapshot]) -> Markup {
+    html! {
+        div.fields data-plan {
+            p.note { "Newer backups are incomplete, so the app can't continue from them. They are kept, and you can get their files under Backups." }
+            @for one in passed_over::newest(newer) {
+                p { (one.volume) " has a backup of " (one.time.strftime("%Y-%m-%d %H:%M UTC").to_string()) "." }
+            }
+            button.danger name="act" value="continue-anyway" { "Continue from the complete backup" }
+        }
+    }
 }
 
 /// The first place's backups need no mention if they are the only ones.

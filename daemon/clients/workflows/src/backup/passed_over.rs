@@ -44,11 +44,16 @@ pub(super) fn as_record(snapshot: &Snapshot) -> AppSnapshot {
 
 /// Names each volume's newest such backup, and the command that restores it.
 pub fn notices(passed_over: &[AppSnapshot]) -> Vec<String> {
+    newest(passed_over).into_iter().map(notice).collect()
+}
+
+/// Each volume's newest such backup.
+pub fn newest(passed_over: &[AppSnapshot]) -> Vec<&AppSnapshot> {
     let mut newest = BTreeMap::new();
     for one in passed_over {
         newest.insert(&one.volume, one);
     }
-    newest.into_values().map(notice).collect()
+    newest.into_values().collect()
 }
 
 fn notice(newer: &AppSnapshot) -> String {

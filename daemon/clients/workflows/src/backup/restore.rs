@@ -81,8 +81,13 @@ pub async fn find(api_client: &ApiClient, wanted: &Wanted<'_>) -> anyhow::Result
         };
         Ok((chosen, defects(snapshot, &all)))
     };
-    let found = Box::pin(places::search(api_client, wanted.place, pick)).await?;
+    let mut found = Box::pin(places::search(api_client, wanted.place, pick)).await?;
     let (backup, defects) = found.backup;
+    if wanted.snapshot.is_none() && found.settings.place.is_first() {
+        found
+            .notices
+            .extend(Box::pin(places::newer_at_second(api_client, &backup.snapshot)).await);
+    }
     if wanted.replace && wanted.snapshot.is_none() {
         second_attempt::check(api_client, &backup.snapshot).await?;
     }

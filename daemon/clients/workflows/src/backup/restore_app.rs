@@ -105,11 +105,7 @@ fn newer_at_second_place(app: &AppStatus) -> Option<String> {
             .filter_map(|volume| Some(volume.backup_at(place)?.time))
             .min()
     };
-    let second = saved(BackupPlace::Second).filter(|second| Some(*second) > saved(BackupPlace::First))?;
-    let time = second.strftime("%Y-%m-%d %H:%M:%S UTC");
-    Some(format!(
-        "The second place has a newer backup, of {time}. To restore that, add --second."
-    ))
+    places::newer_notice(saved(BackupPlace::First), saved(BackupPlace::Second))
 }
 
 /// Gives each snapshot of a moment its volume and board.
