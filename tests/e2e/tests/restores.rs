@@ -75,18 +75,26 @@ fn an_app_is_of_one_moment_whichever_step_loses_its_power() -> Result<()> {
         ("finishing", 2),
         ("finishing", 3),
     ];
+    let mut late = Vec::new();
     for (edition, (stage, number)) in (1..).zip(cuts) {
         let change = format!(
             "psql -c 'UPDATE edition SET number = {edition}' && echo {edition} | tee /photos/edition /photos/1.jpg"
         );
         in_web(project, &change)?;
         let restoring = spawn(board, "restore --app album --yes")?;
-        cut_at(lab, (edition, stage), lab.board(number))?;
+        if !cut_at(lab, (edition, stage), lab.board(number))? {
+            late.push((stage, number));
+        }
         exits_with(lab, restoring, 0).with_context(|| format!("board-{number} lost power while {stage}"))?;
         assert_eq!(in_web(project, "psql -Atc 'SELECT number FROM edition'")?, "0");
         assert_eq!(in_web(project, "md5sum /photos/*")?, photos);
         check_starts(&seen)?;
     }
+    // The last steps may take less time than a cut.
+    ensure!(
+        late.len() <= cuts.len() / 2,
+        "most cuts interrupted no restore: {late:?}"
+    );
     repository.check()
 }
 
@@ -97,21 +105,27 @@ fn in_web(project: &Project<'_>, script: &str) -> Result<String> {
     })
 }
 
-/// Cuts a board's power once the restore with this number has a step for that board in a stage, or has got further.
-fn cut_at(lab: &Lab, (restore, stage): (usize, &str), board: &Board) -> Result<()> {
+fn status_of(lab: &Lab, restore: usize) -> Result<Value> {
+    let all = lab.board(1).api("GET", "/bramble/operations", None)?.json()?;
+    let mut restores = all
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|one| one["Spec"].get("RestoreApp").is_some());
+    let status = &restores.nth(restore - 1).context("the restore has not begun")?["Status"];
+    Ok(status.clone())
+}
+
+/// Cuts a board's power once the restore with this number has a step for that board in a stage, or has got further. False if the restore
+/// was done before the power was off.
+fn cut_at(lab: &Lab, (restore, stage): (usize, &str), board: &Board) -> Result<bool> {
     let id = docker(
         lab.board(1),
         &format!("node inspect -f {{{{.ID}}}} {}", board.name()),
     )?;
     let rank = |stage: &Value| STAGES.iter().position(|one| stage == one);
     let has_reached = || -> Result<bool> {
-        let all = lab.board(1).api("GET", "/bramble/operations", None)?.json()?;
-        let mut restores = all
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter(|one| one["Spec"].get("RestoreApp").is_some());
-        let status = &restores.nth(restore - 1).context("the restore has not begun")?["Status"];
+        let status = status_of(lab, restore)?;
         let (now, wanted) = (
             rank(&status["State"]).or(rank(&status["Phase"])),
             rank(&stage.into()),
@@ -133,8 +147,12 @@ fn cut_at(lab: &Lab, (restore, stage): (usize, &str), board: &Board) -> Result<(
         Ok((0..200).any(|_| has_reached().unwrap_or(false)).then_some(()))
     })?;
     board.power_off()?;
+    let status = lab.wait_for("the restore's status", TIMEOUT, || {
+        status_of(lab, restore).map(Some)
+    })?;
     board.start()?;
-    lab.ready()
+    lab.ready()?;
+    Ok(status["State"] != "done")
 }
 
 fn check_starts(seen: &Path) -> Result<()> {
