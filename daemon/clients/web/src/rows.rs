@@ -131,12 +131,13 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
     }
 }
 
-/// True while an update has yet to replace the service's tasks.
+/// True while an update has yet to replace the service's tasks. The API names only the app of a user's change.
 fn is_held(state: &ClusterState, service: &Service) -> bool {
     state.operations.iter().any(|one| {
         one.status.state == OperationState::Running
             && !matches!(one.status.phase, Phase::Watching | Phase::RollingBack)
-            && one.updated_services().any(|id| *id == service.id)
+            && (one.change().is_some_and(|change| change.app == service.app())
+                || one.updated_services().any(|id| *id == service.id))
     })
 }
 

@@ -272,6 +272,16 @@ fn an_operation_that_is_undone_after_its_stop_leaves_a_service_on_its_anonymous_
 }
 
 #[test]
+fn an_update_does_not_stop_another_service_that_has_an_anonymous_volume() {
+    let home = &mut divided_home();
+    crate::rehearsals::give_anonymous(home, "shop_db", "a", 100);
+    let task = home.running("shop_db").remove(0).id;
+    let update = home.publish(&["web"]);
+    home.carry_out(&update).unwrap();
+    assert_eq!(home.running("shop_db")[0].id, task);
+}
+
+#[test]
 fn the_restore_after_a_failed_update_has_the_anonymous_volumes_too() {
     let home = &mut Home::new(1, Some(2));
     crate::rehearsals::give_anonymous(home, "shop_mail", "a", 100);

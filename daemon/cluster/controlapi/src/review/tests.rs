@@ -282,7 +282,7 @@ fn letter(reviews: Vec<DeploymentReview>, kind: ConsequenceKind) -> char {
     strictest.map_or('-', |verdict| format!("{verdict:?}").remove(0))
 }
 
-/// A cell has the verdicts for `admin` and `deploy`. An administrator who creates a service with access has asked for just that.
+/// A cell has the verdicts for `admin` and `deploy`.
 #[test]
 fn every_way_in_meets_every_kind_of_consequence() {
     use WayIn::*;
@@ -304,11 +304,11 @@ fn every_way_in_meets_every_kind_of_consequence() {
         (NewSecret, "secret=new", "CC CC CC CC CC CC CC"),
         (Exposure, "bramble.reach=internet", "CR QR CR CR CR CR CR"),
         (SignInBypass, "port=81", "CC CC CC CC CC CC CC"),
-        (BoardAccess, "bramble.pid=host", "CR QR CR -R CR CR -R"),
+        (BoardAccess, "bramble.pid=host", "CR QR CR CR CR CR CR"),
         (
             SecretAccess,
             "secret=bramble-backup-second",
-            "CR QR CR -R CR CR -R",
+            "CR QR CR CR CR CR CR",
         ),
     ] {
         let cells = ways.map(|way| {

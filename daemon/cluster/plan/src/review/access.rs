@@ -65,7 +65,8 @@ pub(super) fn add(change: &Proposal<'_>, one: &Written<'_>, review: &mut Review)
             }));
         let verdict = match is_new {
             true if is_stored || is_foreign => Verdict::Question,
-            true if is_first => continue,
+            // Nothing records the access that a removed service had.
+            true if is_first && (change.remembered_images().is_empty() || access.is_time_zone()) => continue,
             false if !changes_hands || access.is_time_zone() => continue,
             false => Verdict::Question,
             true => Verdict::Caution,

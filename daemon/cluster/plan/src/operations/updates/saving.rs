@@ -9,6 +9,7 @@
 use super::data::{self, Copies};
 use super::readiness;
 use super::update::{Member, cancel, progress, skips_backup};
+use crate::apps::anonymous;
 use crate::draft::Draft;
 use crate::operations::claims::{self, Resource};
 use crate::operations::{Failure, Next, Outcome, add_note, backups, left_volumes, opening, stops};
@@ -103,12 +104,10 @@ pub(super) fn after_pass(
 ) -> Result<Option<Next>, Failure> {
     let volumes = data::names(copies);
     if stops::of_update(operation).is_none() && (volumes.len() > 1 || must_stop) {
-        match spread_service(draft, updated, &volumes) {
-            Some(name) => add_note(
+        match obstacle_to_stop(draft, updated, &volumes) {
+            Some(reason) => add_note(
                 &mut operation.status,
-                format!(
-                    "the volumes are not saved at one moment: {name} has several tasks, and keeps running"
-                ),
+                format!("the volumes are not saved at one moment: {reason}, and keeps running"),
             ),
             None => {
                 let progress = progress(operation);
@@ -161,21 +160,24 @@ fn check_open(draft: &Draft<'_>, volumes: &[String]) -> Result<(), String> {
     replicated.try_for_each(|volume| opening::open_on(draft, volume).map(drop))
 }
 
-/// The name of a service that a stop would hit, and whose several tasks are meant to keep it available through an update.
-fn spread_service(draft: &Draft<'_>, updated: &[Arc<Service>], volumes: &[String]) -> Option<String> {
+/// The reason why a stop would harm a service: its several tasks are meant to keep it available, or the update would otherwise leave its
+/// task, and so its anonymous volume, alone.
+fn obstacle_to_stop(draft: &Draft<'_>, updated: &[Arc<Service>], volumes: &[String]) -> Option<String> {
     let writing = draft
         .mounting_tasks()
         .filter(|task| task.is_wanted() && stops::writes_any(task, volumes));
-    let writers = writing.filter_map(|task| draft.service(&task.service_id).map(AsRef::as_ref));
-    let is_spread = |service: &&Service| {
-        !service.spec.is_job() && service.spec.replicas().is_none_or(|replicas| replicas > 1)
-    };
-    updated
-        .iter()
-        .map(|service| &**service)
-        .chain(writers)
-        .find(is_spread)
-        .map(|service| service.spec.name.clone())
+    let writers = writing.filter_map(|task| draft.service(&task.service_id));
+    updated.iter().chain(writers).find_map(|service| {
+        let name = &service.spec.name;
+        if !service.spec.is_job() && service.spec.replicas().is_none_or(|replicas| replicas > 1) {
+            return Some(format!("{name} has several tasks"));
+        }
+        let loses_data = service.standalone.is_none()
+            && updated.iter().all(|other| other.id != service.id)
+            && anonymous::are_data(draft, service)
+            && !anonymous::targets(&draft.app(service.app()), service).is_empty();
+        loses_data.then(|| format!("{name} has an anonymous volume"))
+    })
 }
 
 fn has_missed_window(draft: &Draft<'_>, operation: &Operation, members: &[Member]) -> bool {
@@ -272,7 +274,7 @@ fn as_restored(draft: &Draft<'_>, copies: &Copies, saved: &SavedVolume) -> Optio
     let is_user = |service: &Service| {
         service.spec.name == point.member
             && service.standalone.is_none()
-            && crate::apps::anonymous::are_data(draft, service)
+            && anonymous::are_data(draft, service)
             && draft.label_options(&service.id).update.backup != spec::UpdateBackup::Nothing
     };
     draft

@@ -25,6 +25,9 @@ use state::{Change, Object, Transaction, View};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+/// The services, versions and pulls of an update beyond which no further change joins.
+const MAX_ENTRIES: usize = 1000;
+
 /// The options of [`guard_change`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GuardOptions {
@@ -37,7 +40,7 @@ pub struct GuardOptions {
 /// Makes a transaction's changes of an app's services run as an update. Does nothing if there is a [`super::Protection::obstacle`].
 ///
 /// # Errors
-/// If the transaction does not fit the view.
+/// If the transaction does not fit the view, or the update takes no further change.
 pub fn guard_change(
     before: &View,
     reports: &Reports,
@@ -71,7 +74,7 @@ pub fn guard_change(
             note_return(&mut open, &had, &has);
         }
         if open.is_held || open.ending.is_some() || is_unproven && needs_no_backup {
-            join(&mut operation, &mut open, &differences, options.version, now);
+            join(&mut operation, &mut open, &differences, options.version, now)?;
             if let OperationSpec::UpdateApp(spec) = &mut operation.spec {
                 spec.skips_backup = options.skips_backup;
             }
@@ -102,7 +105,7 @@ pub fn guard_change(
         skips_backup: options.skips_backup,
     });
     let mut operation = Operation::new(draft.new_operation_id(), spec, format!("update {app}"), now);
-    join(&mut operation, &mut change, &differences, options.version, now);
+    join(&mut operation, &mut change, &differences, options.version, now)?;
     announce_hold(transaction, &operation.id, &change, now);
     store(transaction, before, operation, change);
     Ok(())
@@ -112,7 +115,7 @@ pub fn guard_change(
 /// the held image, and the way back would lead to a mixture of two versions. Call it after [`guard_change`].
 ///
 /// # Errors
-/// If the transaction does not fit the view.
+/// If the transaction does not fit the view, or the update takes no further change.
 pub fn join_updates(
     before: &View,
     reports: &Reports,
@@ -148,7 +151,7 @@ pub fn join_updates(
         }
         if is_unproven(&draft, &open) {
             note_return(&mut open, &services_in(before, app), &services_in(&after, app));
-            join(&mut operation, &mut open, &differences, version, now);
+            join(&mut operation, &mut open, &differences, version, now)?;
             announce_hold(transaction, &operation.id, &open, now);
         } else if version.is_some() || differences.iter().any(|one| open.member(one.id).is_some()) {
             open.ending = Some(ChangeEnding::Accepted);
@@ -220,7 +223,13 @@ fn join(
     differences: &[Difference<'_>],
     version: Option<u32>,
     now: Timestamp,
-) {
+) -> Result<(), Error> {
+    if change.services.len() + change.versions.len() + change.pulled.len() > MAX_ENTRIES {
+        return Err(Error::Conflict(format!(
+            "too many changes have joined the update of {}: wait for its end with bramble operation follow {}",
+            change.app, operation.id
+        )));
+    }
     for one in differences {
         change.include(one.id, one.old).is_removed = one.new.is_none();
     }
@@ -228,6 +237,7 @@ fn join(
     if !change.is_held && !differences.is_empty() {
         operation.status.phase_started_at = Some(now);
     }
+    Ok(())
 }
 
 /// Applies a user's scaling and labels to the way back too: going back must not switch a new sign-in off.
