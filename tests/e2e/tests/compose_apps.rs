@@ -336,12 +336,15 @@ fn edits_stay_until_an_upgrade(shop: &Project<'_>) -> Result<()> {
     shop.app("deploy mosquitto --file other.yaml").ok()?;
     shop.app("install mosquitto --env PORT=1885").ok()?;
     shop.inside("mosquitto_mosquitto", "echo retained >/mosquitto/data/messages")?;
-    let upgrade = "install mosquitto --upgrade --yes";
+    let upgrade = "install mosquitto --upgrade --yes --detach";
     contains(&shop.app(upgrade).fails()?, "nothing was upgraded")?;
     ensure!(file()? == edited);
     Repository::init(shop.lab, shop.board)?;
-    contains(&shop.app(upgrade).fails()?, "version 5 of mosquitto was undone")?;
-    ensure!(file()? == edited);
+    shop.app(upgrade).ok()?;
+    let images = "service ps mosquitto_mosquitto --filter desired-state=running --format {{.Image}}";
+    until(shop.lab, shop.board, images, |all| {
+        all.contains("eclipse-mosquitto")
+    })?;
     contains(&bramble(shop.board, &["backup", "ls"]).ok()?, "mosquitto_data")?;
-    contains(&shop.app("show mosquitto 5 --file").ok()?, "eclipse-mosquitto")
+    contains(&file()?, "eclipse-mosquitto")
 }
