@@ -102,7 +102,7 @@ fn read(page: &str) -> io::Result<String> {
 fn guides_and_reference() -> Result<Vec<String>> {
     let mut pages = manual_page::links(&read("README.md")?);
     pages.retain(|page| page.starts_with("guide/") || page.starts_with("reference/"));
-    pages.retain(|page| page != postgresql::PAGE);
+    pages.retain(|page| !page.starts_with(postgresql::PAGE));
     ensure!(pages.iter().any(|page| page.starts_with(LAST_PAGE)), "{pages:?}");
     pages.sort_by_key(|page| page.starts_with(LAST_PAGE));
     Ok(pages)

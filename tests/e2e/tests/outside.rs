@@ -154,9 +154,9 @@ impl Home<'_> {
             self.board,
             "service create -d --name pihole --hostname pihole -p 53:80/udp whoami",
         )?;
-        let datagram = format!("echo x | socat -t 1 - UDP:{FLOATING}:53");
+        let datagram = format!("exec 3<>/dev/udp/{FLOATING}/53 && echo x >&3 && timeout 1 dd count=1 <&3");
         self.lab.wait_for("port 53 at the service", TIMEOUT, || {
-            contains(&on_switch(self.lab, &["sh", "-c", &datagram])?, "pihole").map(Some)
+            contains(&on_switch(self.lab, &["bash", "-c", &datagram])?, "pihole").map(Some)
         })?;
         self.prints(&format!("{ask} -p 2353 photos.internal"), FLOATING)?;
         docker(self.board, "service rm pihole").map(drop)

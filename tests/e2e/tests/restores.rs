@@ -239,7 +239,7 @@ fn failed_swap_is_retried(project: &Project<'_>) -> Result<()> {
         let all = board.api("GET", "/bramble/operations", None)?.ok()?.body;
         contains(&all, "not permitted").map(Some)
     });
-    let failed = failed.and_then(|()| page::picture_of(lab, board, "/apps/wiki", "half-restored"));
+    let failed = failed.and_then(|()| page::picture_of(lab, board, "/apps/wiki", "swap-retried"));
     chattr("-i")?;
     failed?;
     exits_with(lab, restoring, 0)?;
@@ -288,7 +288,10 @@ fn page_asks_before_a_partial_restore(project: &Project<'_>) -> Result<()> {
     )?;
     lab::must_become("the new volume", TIMEOUT, || {
         project.inside("diary", "echo later >/drafts/page")?;
-        contains(&board.api("GET", "/bramble/apps", None)?.ok()?.body, "drafts")
+        contains(
+            &board.api("GET", "/bramble/applications", None)?.ok()?.body,
+            "drafts",
+        )
     })?;
     let browser = &mut page::open(lab, board)?;
     page::go(browser, "/apps/diary/data")?;

@@ -8,7 +8,7 @@ use lab::{Lab, Repository, ask::TIMEOUT, ready_images::ReadyImage};
 
 use super::{OptionChecker, Terminal, read};
 
-pub const PAGE: &str = "guide/postgresql.md";
+pub const PAGE: &str = "guide/postgresql";
 const SHOP: &str = r#"
 services:
   web:
@@ -25,6 +25,10 @@ volumes:
 "#;
 const PASSWORD: &str = "correct-horse";
 
+fn guide() -> std::io::Result<String> {
+    read(&format!("{PAGE}.md"))
+}
+
 #[test]
 fn rows_and_passwords_outlast_a_new_major_version() -> Result<()> {
     let lab = &Lab::up("major", 1)?;
@@ -34,7 +38,7 @@ fn rows_and_passwords_outlast_a_new_major_version() -> Result<()> {
     Repository::init(lab, lab.board(1))?;
     let terminal = &Terminal::new(lab)?;
     let mut checker = OptionChecker::new(terminal);
-    for item in manual_page::items(&read(PAGE)?)? {
+    for item in manual_page::items(&guide()?)? {
         if let Item::Check(line) = item {
             checker.check(&line)?;
         }
@@ -82,7 +86,7 @@ impl Reader<'_> {
 
     /// Types a section's commands, and makes the replacements of its tables in the app's file.
     fn follow(&self, heading: &str) -> Result<()> {
-        let page = read(PAGE)?
+        let page = guide()?
             .replace("shop_db", self.service)
             .replace("shop", self.app)
             .replace("home-", "board-");

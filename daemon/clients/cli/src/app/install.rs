@@ -21,7 +21,7 @@ pub struct Install {
     /// A setting. Without =VALUE, the value is that of the environment.
     #[arg(long = "env", short = 'e', value_name = "NAME=VALUE", value_parser = variable)]
     variables: Vec<(String, String)>,
-    /// Replace the installed file with the catalog's. New images start after a backup of the app's data.
+    /// Replace the installed file with the catalog's. New images start after a backup.
     #[arg(long)]
     upgrade: bool,
     #[command(flatten)]

@@ -174,10 +174,12 @@ async fn change_service(
     loop {
         let service: Box<Service> = engine.get(path).await?;
         let spec = Box::new(wanted.result(&service)?);
-        let consequences = Box::pin(apps::review_service(engine, Some(&*service), &spec)).await?;
+        let mut consequences = Box::pin(apps::review_service(engine, Some(&*service), &spec)).await?;
         if let Some(question) = consent::question(&consequences, agreed) {
             return Ok(question);
         }
+        // A browser has shown the risks in its question.
+        consequences.retain(|one| agreed.is_none() || one.verdict == management::Verdict::Update);
         let (query, body) = match wanted {
             SpecChange::Rollback => ("rollback=previous&", serde_json::to_value(&service.spec)),
             _ => ("", serde_json::to_value(&*spec)),

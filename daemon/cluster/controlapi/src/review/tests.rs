@@ -362,7 +362,7 @@ fn compose_is_warned_and_a_look_at_a_volume_is_not() {
     }
     shop.submit(create(service("notes", "name=notes mount=notes:/notes")))
         .unwrap();
-    let of_page = create(service("fork", "name=notes-new mount=notes:/notes"));
+    let of_page = create(service("fork", "name=notes-new release=2 mount=notes:/notes"));
     assert_eq!(shop.verdicts(of_page), [(NewImage, Caution)]);
     assert_eq!(shop.verdicts(create(service("busybox", "mount=shop_db:/db"))), []);
 }
