@@ -12,6 +12,8 @@ pub(super) struct Moment {
     pub snapshots: Vec<Snapshot>,
     /// The volumes' newer snapshots, whose moments are incomplete.
     pub passed_over: Vec<AppSnapshot>,
+    /// The moment's snapshots of volumes that the app no longer mounts.
+    pub unmounted: Vec<Snapshot>,
 }
 
 /// The moment of the snapshot whose ID has this prefix, or else the last complete one. `volumes`: the app's named volumes.
@@ -57,7 +59,13 @@ pub(super) fn choose(
         None => passed_over::newer_than(chosen, &all),
         Some(_) => passed_over::incomplete_after(chosen, &all),
     };
+    let unmounted = usable.iter().copied().filter(|one| {
+        is_of_moment(one)
+            && one.values(SnapshotTag::App).any(|name| name == app)
+            && snapshots.iter().all(|chosen| chosen.volume() != one.volume())
+    });
     Ok(Moment {
+        unmounted: unmounted.cloned().collect(),
         passed_over: snapshots.iter().flat_map(newer).collect(),
         snapshots,
     })
@@ -68,7 +76,7 @@ mod tests {
     use super::*;
 
     /// Each word is a snapshot of the app `shop`: its volume (`a` is anonymous), its moment, and `i` if it is incomplete.
-    fn chosen(words: &str, volumes: &[&str], id: Option<&str>) -> Option<String> {
+    fn moment(words: &str, volumes: &[&str], id: Option<&str>) -> Option<Moment> {
         let snapshot = |id: &str| Snapshot {
             id: id.to_owned(),
             path: format!(
@@ -85,7 +93,11 @@ mod tests {
             cluster: None,
         };
         let volumes: Vec<String> = volumes.iter().map(|name| (*name).to_owned()).collect();
-        let moment = choose(&listing, "shop", &volumes, id).ok()?;
+        choose(&listing, "shop", &volumes, id).ok()
+    }
+
+    fn chosen(words: &str, volumes: &[&str], id: Option<&str>) -> Option<String> {
+        let moment = moment(words, volumes, id)?;
         let ids = |all: &[Snapshot]| Vec::from_iter(all.iter().map(|one| one.id.as_str())).join(" ");
         let newer = Vec::from_iter(moment.passed_over.iter().map(|one| one.snapshot.as_str()));
         Some(format!("{} | {}", ids(&moment.snapshots), newer.join(" ")))
@@ -99,6 +111,12 @@ mod tests {
             "d1 a1 | "
         );
         assert_eq!(chosen("a1 a2", &[], None).unwrap(), "a2 | ");
+    }
+
+    #[test]
+    fn a_volume_that_the_app_no_longer_mounts_is_named() {
+        let unmounted = moment("d1 p1 d2 p2 a2", &["d"], None).unwrap().unmounted;
+        assert_eq!(Vec::from_iter(unmounted.iter().map(|one| &one.id)), ["p2"]);
     }
 
     #[test]

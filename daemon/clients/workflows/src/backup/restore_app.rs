@@ -155,6 +155,7 @@ async fn assign(
             )),
         }
     }
+    notices.extend(moment.unmounted.iter().map(unmounted_notice));
     check_releases(&nodes, &snapshots)?;
     // Each notice so far names a volume that is not restored.
     let is_partial = !notices.is_empty() || !app.shared_volumes.is_empty();
@@ -174,6 +175,13 @@ async fn assign(
         notices,
         is_partial,
     })
+}
+
+fn unmounted_notice(snapshot: &Snapshot) -> String {
+    let (name, id) = (snapshot.subject(), snapshot.short_id());
+    format!(
+        "{name} is not among the app's data now, and stays as it is. To take it back too: bramble restore --volume {name} --snapshot {id} --replace"
+    )
 }
 
 /// A leader of an earlier release ignores a snapshot's `source`, and would fail after it has replaced the other volumes.

@@ -38,6 +38,8 @@ pub struct Snapshot {
     pub moment: u64,
     /// The number of the step that saved it.
     step: usize,
+    /// True if the app, installed only in part, had no other volume.
+    is_alone: bool,
 }
 
 pub struct Home {
@@ -465,7 +467,7 @@ impl Home {
         })
     }
 
-    /// The restore of the app's last complete backup, if each volume has a backup and a board.
+    /// The restore of the app's last complete backup, if the app has both volumes, each with a backup and a board.
     pub fn last_restore(&self) -> Option<OperationSpec> {
         let snapshots = self.status().volumes.into_iter().map(|volume| {
             let mut nodes = self.simulated.view.nodes();
@@ -481,6 +483,10 @@ impl Home {
             })
         });
         let snapshots: Vec<AppSnapshot> = snapshots.collect::<Option<_>>()?;
+        // Clients ask before they restore a part of a moment, and the owner declines.
+        if snapshots.len() < VOLUMES.len() {
+            return None;
+        }
         Some(OperationSpec::RestoreApp(RestoreApp {
             service: self.id_of("shop_db"),
             volumes: snapshots.iter().map(|one| one.volume.clone()).collect(),

@@ -166,6 +166,7 @@ impl Home {
             self.snapshots.push(Snapshot {
                 records: 1,
                 is_migrated: false,
+                is_alone: false,
                 step,
                 moment: self.simulated.disks.acknowledged.values().sum(),
             });
@@ -186,6 +187,9 @@ impl Home {
         self.snapshots.push(Snapshot {
             records,
             is_migrated: self.migrated.contains(name),
+            is_alone: VOLUMES
+                .iter()
+                .all(|other| (*other == name) == view.users_of_volume(other).next().is_some()),
             step,
             moment: disks.acknowledged.values().sum(),
         });
@@ -214,7 +218,9 @@ impl Home {
             true => self.migrated.insert(name.clone()),
             false => self.migrated.remove(name),
         };
-        self.rewound.insert(name.clone(), snapshot.step);
+        if !snapshot.is_alone || !self.rewound.is_empty() {
+            self.rewound.insert(name.clone(), snapshot.step);
+        }
         self.idle_step = None;
         self.restored.push(snapshot);
     }
