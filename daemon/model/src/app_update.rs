@@ -136,7 +136,7 @@ pub struct AppFailure {
 }
 
 impl AppFailure {
-    /// A sentence, with a leading blank, that names the other apps whose files a restore replaces; empty if there are none.
+    /// A sentence, with a leading space, that names the other apps whose files a restore replaces; empty if there are none.
     pub fn sharing_note(&self, app: &str, services: &[crate::Service]) -> String {
         let users = services.iter().filter(|service| {
             let template = &service.spec.task_template;

@@ -6,7 +6,7 @@ use model::{AccessRole, ContainerSpec, Labels, ServiceSpec};
 use spec::{CONFINED, LabelOptions, OWN_TUNNEL, is_confined, is_own_tunnel, is_privileged};
 use state::View;
 
-/// Sets the mark by the role and the stored spec alone. Scaling or restarting a service leaves the mark as it is, whoever asks.
+/// Sets the mark by the role and the stored spec alone. Scaling or restarting a service keeps the mark, for every role.
 pub fn mark(role: AccessRole, spec: &mut ServiceSpec, old: Option<&ServiceSpec>) {
     spec.labels.remove(CONFINED);
     let confined = match (role, old) {
@@ -21,7 +21,7 @@ pub fn mark(role: AccessRole, spec: &mut ServiceSpec, old: Option<&ServiceSpec>)
     }
 }
 
-/// An administrator's tunnel stays the administrator's, whoever changes it.
+/// An administrator's tunnel stays the administrator's, also after a change by another role.
 fn confine(role: AccessRole, spec: &mut ServiceSpec, old: Option<&ServiceSpec>) {
     let is_own = match old.filter(|old| LabelOptions::checked(&old.labels).is_tunnel) {
         Some(tunnel) => is_own_tunnel(&tunnel.labels),

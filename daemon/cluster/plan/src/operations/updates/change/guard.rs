@@ -33,7 +33,7 @@ const MAX_ENTRIES: usize = 1000;
 pub struct GuardOptions {
     /// The number of the version that a deployment stores.
     pub version: Option<u32>,
-    /// True if nothing is to be saved.
+    /// True if the update skips its backup.
     pub skips_backup: bool,
 }
 
