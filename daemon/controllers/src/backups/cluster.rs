@@ -69,6 +69,7 @@ impl SavingCluster {
             name: CLUSTER_PATH.to_owned(),
             folder: self.folder.clone(),
             entries: ENTRIES.map(str::to_owned).to_vec(),
+            excluded: model::Exclusions::default(),
             host: self.node.config.hostname.clone(),
             is_twin: false,
             tags: self.tags,

@@ -113,6 +113,7 @@ impl SavingVolumes {
             name: format!("{VOLUMES_PATH}{}", member.name),
             folder: member.folder.clone(),
             entries: vec!["_data".to_owned(), "volume.json".to_owned()],
+            excluded: model::Exclusions::default(),
             host: self.host.clone(),
             is_twin: request.twins.contains(&member.name),
             tags: request

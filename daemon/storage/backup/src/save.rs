@@ -23,6 +23,9 @@ pub struct Saving {
     pub folder: PathBuf,
     /// Names of its entries that are saved, with all that is in them.
     pub entries: Vec<String>,
+    /// Paths below the folder that are left out.
+    #[serde(default)]
+    pub excluded: model::Exclusions,
     /// The board's name.
     pub host: String,
     /// True if the name refers to another board's folder: a restore then only uses this snapshot on request.

@@ -85,6 +85,7 @@ impl Board {
             name: "/volumes/db".to_owned(),
             folder: self.path("db"),
             entries: vec!["_data".to_owned()],
+            excluded: model::Exclusions::default(),
             host: "home-1".to_owned(),
             is_twin: false,
             tags: Vec::new(),
