@@ -53,6 +53,8 @@ pub struct Checked {
     pub written_off: Vec<String>,
     /// Paths, such as `/volumes/db`, whose last backup has lost files.
     pub last_damaged: Vec<String>,
+    /// True if the repair has failed, so that new backups may refer to the damaged data.
+    pub is_unrepaired: bool,
 }
 
 /// What is wrong with a file.
@@ -120,6 +122,7 @@ impl Opened {
         findings.lines.drain(..).for_each(|line| files.note(line));
         checked.damage = files.lines();
         describe(&losses, &mut checked);
+        checked.is_unrepaired = unrepaired.is_some();
         checked.damage.extend(unrepaired);
         Ok(checked)
     }
@@ -215,6 +218,7 @@ impl Opened {
     }
 
     fn repair(&self, damaged_packs: &BTreeSet<Id>) -> Result<Losses, Error> {
+        self.check_may_delete()?;
         let _lock = self.lock(Mode::Exclusive, SHORT_WAIT)?;
         self.complete_index()?;
         self.replace_packs(damaged_packs)?;

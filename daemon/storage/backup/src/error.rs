@@ -50,6 +50,16 @@ pub enum Error {
         /// The program that holds the lock.
         holder: String,
     },
+    /// The work has to delete files, which the server does not allow.
+    #[error(
+        "the backup repository at {place} is append-only ({reason}): have the server's owner allow deleting for a while, and try again"
+    )]
+    AppendOnly {
+        /// The repository.
+        place: String,
+        /// The server's refusal.
+        reason: String,
+    },
     /// Anything else.
     #[error("{0}")]
     Failed(String),

@@ -88,10 +88,15 @@ impl Opened {
         Ok(())
     }
 
-    /// Indexes the packs of damaged index files and of interrupted backups, and removes damaged index files. Needs the exclusive lock.
-    pub(crate) fn complete_index(&self) -> Result<(), Error> {
+    /// Indexes the packs of damaged index files and of interrupted backups. Returns the index files that can't be read.
+    pub(crate) fn index_loose_packs(&self) -> Result<Listing, Error> {
         let (packs, unreadable) = self.unindexed()?;
-        self.add_to_index(packs)?;
+        self.add_to_index(packs).map(|()| unreadable)
+    }
+
+    /// Indexes loose packs, and removes damaged index files. Needs the exclusive lock.
+    pub(crate) fn complete_index(&self) -> Result<(), Error> {
+        let unreadable = self.index_loose_packs()?;
         self.discard_damaged(Kind::Index, &unreadable)
     }
 

@@ -225,18 +225,20 @@ fn obey(mut moment: Moment, orders: &Receiver<Vec<u8>>) -> Result<Vec<Saved>, Er
 }
 
 fn create_or_open(job: &Job) -> Result<Value, Error> {
-    Ok(match open(&job.place, &job.key, Report::default()) {
-        Err(Error::NoRepository(_)) => {
-            let id = create(&job.place, &job.key)?.id();
-            let is_risky = match &job.place.way {
-                Way::Folder(folder) => Folder::new(folder).is_on_system_disk(),
-                Way::Rest(..) | Way::S3(_) | Way::Sftp(_) => false,
-            };
-            json!({ "Created": true, "Opens": true, "OnSystemDisk": is_risky, "Id": id })
-        }
-        Err(Error::WrongKey(_)) => json!({ "Created": false, "Opens": false }),
-        there => json!({ "Created": false, "Opens": true, "Id": there?.id() }),
-    })
+    let (opened, is_new) = match open(&job.place, &job.key, Report::default()) {
+        Err(Error::NoRepository(_)) => (create(&job.place, &job.key)?, true),
+        Err(Error::WrongKey(_)) => return Ok(json!({ "Created": false, "Opens": false })),
+        there => (there?, false),
+    };
+    let is_risky = match &job.place.way {
+        Way::Folder(folder) => is_new && Folder::new(folder).is_on_system_disk(),
+        Way::Rest(..) | Way::S3(_) | Way::Sftp(_) => false,
+    };
+    // The probe fails on a read-only disk, which is still good for restores.
+    let is_append_only = matches!(opened.refusal_to_delete(), Ok(Some(_)));
+    Ok(json!({
+        "Created": is_new, "Opens": true, "OnSystemDisk": is_risky, "Id": opened.id(), "AppendOnly": is_append_only,
+    }))
 }
 
 fn carry_out(job: &Job) -> Result<Option<Value>, Error> {

@@ -6,6 +6,7 @@
 //!                     │          └─ graft (merges the passes)
 //!                     ├─ snapshots (listing) ── order (in which they were made), retention (which are old)
 //!                     ├─ check, prune ─┬─ damage (files that snapshots have lost)
+//!                     │                ├─ append_only (servers that refuse to delete)
 //!                     │                └─ index (repairs) ── packs (their format) ── cipher
 //!                     ├─ lock: restic's locks, which all of these take
 //!                     ├─ restore ── target (paths that stay inside a folder), metadata (owners, modes, times)
@@ -20,6 +21,7 @@
 
 #![deny(missing_docs)]
 
+mod append_only;
 mod check;
 mod cipher;
 pub mod copy;

@@ -3,16 +3,19 @@
 //! Saving and reading take a shared lock, removing and repairing an exclusive one. A job writes its lock file, then lists the others, and backs
 //! off on a conflict. It replaces the file every five minutes; a lock that is older than 30 minutes is stale. Once its own lock may look
 //! stale to others, a job changes nothing more.
+//!
+//! A lock that the server refuses to delete is overwritten with an empty file, which restic ignores too.
 
-use crate::cipher::{Cipher, id_of};
+use crate::cipher::{Cipher, SEAL_OVERHEAD, id_of};
 use crate::error::Error;
 use crate::kind::Kind;
 use crate::repository::Opened;
-use crate::storage::Storage;
+use crate::storage::{Listing, Storage, is_damage};
 use parking_lot::Mutex;
 use rustic_core::Id;
 use rustic_core::jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
@@ -28,7 +31,13 @@ const VALID_FOR: Duration = Duration::from_secs(25 * 60);
 pub(crate) const LONG_WAIT: Duration = Duration::from_secs(60 * 60);
 /// For work that can be left to the next night.
 pub(crate) const SHORT_WAIT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// The pause between attempts doubles from the first value to the second.
+const BACKOFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+/// Bramble's shared locks are padded to this size, far above that of other locks, so a listing identifies them. They pile up on a server
+/// that neither deletes nor overwrites, and must not cost a request each.
+const SHARED_SIZE: usize = 1021;
+/// A job that takes a shared lock reads this many other shared locks, only to remove stale ones.
+const MAX_SHARED_READS: usize = 4;
 /// The user name in Bramble's locks.
 const USER: &str = "bramble";
 
@@ -65,6 +74,14 @@ impl LockFile {
             pid: std::process::id(),
             boot: kernel("random/boot_id"),
         }
+    }
+
+    pub fn seal(&self, cipher: &Cipher) -> io::Result<Vec<u8>> {
+        let mut json = serde_json::to_vec(self)?;
+        if !self.exclusive {
+            json.resize(json.len().max(SHARED_SIZE - SEAL_OVERHEAD), b' ');
+        }
+        cipher.seal(&json).map_err(io::Error::other)
     }
 
     fn is_brambles(&self) -> bool {
@@ -125,14 +142,11 @@ impl Storage {
         let mut current = self.lease.file.lock();
         self.lease.check()?;
         let start = Instant::now();
-        let content = cipher
-            .seal_json(&LockFile::of_this_process(mode))
-            .map_err(io::Error::other)?;
+        let content = LockFile::of_this_process(mode).seal(cipher)?;
         let id = id_of(&content);
         self.files.write(Kind::Lock, &id, content.into())?;
         if let Some(before) = current.replace(id) {
-            // If it stays, it becomes stale.
-            let _ = self.files.remove(Kind::Lock, &before);
+            self.release_lock_file(&before);
         }
         // A lock that ran out during the write stays lost.
         self.lease.check()?;
@@ -140,9 +154,37 @@ impl Storage {
         Ok(id)
     }
 
+    /// If this fails, the lock becomes stale.
+    fn release_lock_file(&self, id: &Id) {
+        let removed = self.files.remove(Kind::Lock, id);
+        if removed.is_err_and(|error| error.kind() == ErrorKind::PermissionDenied) {
+            let _ = self.files.write(Kind::Lock, id, Vec::<u8>::new().into());
+        }
+    }
+
+    fn list_locks(&self) -> io::Result<Listing> {
+        // Either there is no folder for locks, or a lock was removed during the listing.
+        for _ in 0..2 {
+            match self.files.list(Kind::Lock) {
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                listed => return listed,
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    /// Removes the empty files of locks that were released while the server refused to delete. Needs the exclusive lock.
+    pub(crate) fn remove_released_locks(&self) {
+        for (id, size) in self.list_locks().unwrap_or_default() {
+            if size == 0 && self.files.remove(Kind::Lock, &id).is_err() {
+                return;
+            }
+        }
+    }
+
     fn remove_lock(&self) {
         if let Some(id) = self.lease.file.lock().take() {
-            let _ = self.files.remove(Kind::Lock, &id);
+            self.release_lock_file(&id);
         }
     }
 
@@ -184,8 +226,10 @@ impl Opened {
 
     fn acquire(&self, mode: Mode, wait: Duration, may_skip: fn(&io::Error) -> bool) -> Result<Lock, Error> {
         let (start, wait) = (Instant::now(), wait.min(self.max_lock_wait));
+        let mut pause = BACKOFF.0;
         loop {
-            let holder = match self.try_acquire(mode, may_skip) {
+            let expects_conflict = mode == Mode::Exclusive || pause > BACKOFF.0;
+            let holder = match self.try_acquire(mode, expects_conflict, may_skip) {
                 Ok(Ok(lock)) => return Ok(lock),
                 Ok(Err(holder)) => holder,
                 Err(error) => return Err(self.storage.error(format!("locking failed: {error}"))),
@@ -198,14 +242,21 @@ impl Opened {
                 "waiting for the repository, which is locked by {holder}"
             ));
             // Jitter, or two jobs could back off for each other again and again.
-            let jitter = Duration::from_millis(u64::from(Id::random().as_u32() % 1000));
-            std::thread::park_timeout(POLL_INTERVAL + jitter);
+            let jitter = pause * (Id::random().as_u32() % 50) / 100;
+            std::thread::park_timeout(pause + jitter);
+            pause = BACKOFF.1.min(pause * 2);
         }
     }
 
-    /// Returns the lock, or the holder of a conflicting one.
-    fn try_acquire(&self, mode: Mode, may_skip: fn(&io::Error) -> bool) -> io::Result<Result<Lock, String>> {
-        if let Some(holder) = self.conflict(mode, None)? {
+    /// Returns the lock, or the holder of a conflicting one. Only the listing after the write is needed for exclusion. A listing before
+    /// the write keeps a job that has to wait from disturbing others.
+    fn try_acquire(
+        &self,
+        mode: Mode,
+        expects_conflict: bool,
+        may_skip: fn(&io::Error) -> bool,
+    ) -> io::Result<Result<Lock, String>> {
+        if expects_conflict && let Some(holder) = self.conflict(mode, None)? {
             return Ok(Err(holder));
         }
         let mut lock = Lock {
@@ -213,7 +264,7 @@ impl Opened {
             refresher: None,
         };
         let own = match self.storage.write_lock(&self.cipher, mode) {
-            Err(error) if may_skip(&error) => return Ok(Ok(lock)),
+            Err(error) if may_skip(&error) => return Ok(self.conflict(mode, None)?.map_or(Ok(lock), Err)),
             written => written?,
         };
         if let Some(holder) = self.conflict(mode, Some(own))? {
@@ -233,25 +284,20 @@ impl Opened {
 
     /// The holder of a lock that excludes `mode`. Removes stale locks of Bramble on the way: restic would fail on them.
     fn conflict(&self, mode: Mode, own: Option<Id>) -> io::Result<Option<String>> {
-        let (files, mut seen) = (&self.storage.files, Vec::from_iter(own));
-        // A lock that is refreshed after the listing has another name, so list again until nothing is new.
+        let mut seen = BTreeSet::from_iter(own);
         loop {
-            let mut listed = match files.list(Kind::Lock) {
-                Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-                listed => listed?,
-            };
-            listed.retain(|(id, size)| *size > 0 && !seen.contains(id));
-            if listed.is_empty() {
-                return Ok(None);
-            }
-            let this = LockFile::of_this_process(mode);
-            for (id, _) in listed {
-                seen.push(id);
-                let content = match files.read(Kind::Lock, &id, None) {
-                    Err(error) if crate::storage::is_damage(&error) => continue,
-                    read => read?,
+            let mut listed = self.storage.list_locks()?;
+            listed.retain(|(id, size)| *size > 0 && seen.insert(*id));
+            let (this, mut is_outdated) = (LockFile::of_this_process(mode), false);
+            for (id, _) in worth_reading(listed, mode) {
+                let content = match self.storage.files.read(Kind::Lock, &id, None) {
+                    Err(error) if is_damage(&error) => None,
+                    read => Some(read?),
                 };
-                let Some(other) = self.cipher.open_json::<LockFile>(&content) else {
+                let Some(other) = content.and_then(|content| self.cipher.open_json::<LockFile>(&content))
+                else {
+                    // A lock that was refreshed after the listing has another name.
+                    is_outdated = true;
                     continue;
                 };
                 if !other.is_stale(&this, is_running) {
@@ -259,11 +305,23 @@ impl Opened {
                         return Ok(Some(other.holder()));
                     }
                 } else if other.is_brambles() {
-                    let _ = files.remove(Kind::Lock, &id);
+                    self.storage.release_lock_file(&id);
                 }
+            }
+            if !is_outdated {
+                return Ok(None);
             }
         }
     }
+}
+
+/// All locks that may exclude `mode`, and a few of the others.
+fn worth_reading(locks: Listing, mode: Mode) -> Listing {
+    let (compatible, mut chosen): (Listing, Listing) = locks
+        .into_iter()
+        .partition(|(_, size)| mode == Mode::Shared && *size as usize == SHARED_SIZE);
+    chosen.extend(compatible.into_iter().take(MAX_SHARED_READS));
+    chosen
 }
 
 #[cfg(test)]

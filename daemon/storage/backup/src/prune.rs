@@ -27,22 +27,33 @@ pub struct Forgotten {
     pub removed: usize,
     /// The holder of a lock, if nothing was done because of that.
     pub locked_by: Option<String>,
+    /// The server's refusal, if nothing was removed because the server is append-only.
+    pub append_only: Option<String>,
 }
 
 impl Opened {
-    /// Removes the snapshots that are old at this time, and what only they had. Does nothing while the repository is in use.
+    /// Removes the snapshots that are old at this time, and what only they had. Removes nothing while the repository is in use
+    /// or append-only.
     ///
     /// # Errors
     /// If the repository can't be read or written.
     pub fn forget(&self, retention: &Retention, now: Timestamp) -> Result<Forgotten, Error> {
+        if let Some(refusal) = self.refusal_to_delete()? {
+            self.keep_interrupted_uploads()?;
+            return Ok(Forgotten {
+                append_only: Some(refusal),
+                ..Forgotten::default()
+            });
+        }
         self.remove_chosen(retention.days, |all| retention.old(all, now))
     }
 
     /// The same for the snapshots with these IDs, unless other programs made them.
     ///
     /// # Errors
-    /// If the repository can't be read or written.
+    /// If the repository can't be read or written, or is append-only.
     pub fn remove(&self, ids: &[String]) -> Result<Forgotten, Error> {
+        self.check_may_delete()?;
         let named = |all: &[Snapshot]| {
             all.iter()
                 .map(|one| &one.id)
@@ -53,6 +64,16 @@ impl Opened {
         self.remove_chosen(0, named)
     }
 
+    /// Lets the next backup reuse what an interrupted backup has uploaded. The lock is shared, as an exclusive lock that can't be deleted
+    /// would block other boards. At worst, the packs of a running backup are indexed twice.
+    fn keep_interrupted_uploads(&self) -> Result<(), Error> {
+        let _lock = match self.lock(Mode::Shared, SHORT_WAIT) {
+            Err(Error::Locked { .. }) => return Ok(()),
+            lock => lock?,
+        };
+        self.index_loose_packs().map(drop)
+    }
+
     fn remove_chosen(
         &self,
         days: usize,
@@ -61,12 +82,13 @@ impl Opened {
         let _lock = match self.lock(Mode::Exclusive, SHORT_WAIT) {
             Err(Error::Locked { holder, .. }) => {
                 return Ok(Forgotten {
-                    removed: 0,
                     locked_by: Some(holder),
+                    ..Forgotten::default()
                 });
             }
             lock => lock?,
         };
+        self.storage.remove_released_locks();
         self.complete_index()?;
         let mut damaged = self.own_snapshots()?;
         damaged.retain(|snapshot| snapshot.tags.contains(DAMAGED));
@@ -83,7 +105,7 @@ impl Opened {
         }
         Ok(Forgotten {
             removed: old.len(),
-            locked_by: None,
+            ..Forgotten::default()
         })
     }
 

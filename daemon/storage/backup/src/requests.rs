@@ -21,8 +21,14 @@ const PIECE: usize = 16 << 10;
 const MAX_BUFFERED_MIB: u32 = 4;
 /// Redirects that an upload follows.
 const MAX_REDIRECTS: usize = 5;
+/// The bytes of a refusal that are read.
+const MAX_REFUSAL: usize = 64 << 10;
+/// The characters of a server's reason that are shown.
+const MAX_REASON: usize = 500;
+/// The most memory that is reserved for a body before it arrives.
+const MAX_RESERVED: u64 = 16 << 20;
 
-/// Makes requests.
+/// Makes requests. Each concurrent caller gets a connection of its own, which is kept for later requests.
 #[derive(Debug)]
 pub(crate) struct Requests {
     client: Client,
@@ -52,7 +58,7 @@ impl Requests {
         })
     }
 
-    /// Sends a request, with retries on temporary errors. Returns the length that the server reports, and the body. `part` is the
+    /// Sends a request, with retries on temporary errors. Returns the body of the response. `part` is the
     /// wanted offset and length. `refused` turns the text of an unsuccessful response into an error.
     ///
     /// # Errors
@@ -63,12 +69,12 @@ impl Requests {
         upload: Option<&Bytes>,
         request: impl Fn(&Client) -> RequestBuilder,
         refused: impl Fn(StatusCode, &str) -> Failure,
-    ) -> Result<(Option<u64>, Bytes)> {
+    ) -> Result<Bytes> {
         let range = part.map(|(offset, length)| {
             let last = (u64::from(offset) + u64::from(length)).saturating_sub(1);
             format!("bytes={offset}-{last}")
         });
-        let (length, body) = self.tries.run(async || {
+        let body = self.tries.run(async || {
             let mut request = request(&self.client);
             if let Some(range) = &range {
                 request = request.header(RANGE, range);
@@ -78,16 +84,21 @@ impl Requests {
             let exchange = async {
                 let mut answer = self.send(request, upload, &progress).await?;
                 let status = answer.status();
-                let length = answer.headers().get(CONTENT_LENGTH);
-                let length: Option<u64> = length.and_then(|length| length.to_str().ok()?.parse().ok());
-                let mut body = Vec::new();
+                let limit = match status.is_success() {
+                    true => part.map_or(u32::MAX, |(_, wanted)| wanted) as usize,
+                    false => MAX_REFUSAL,
+                };
+                let length = answer.content_length().unwrap_or_default();
+                let mut body = Vec::with_capacity(length.min(MAX_RESERVED) as usize);
                 progress.send_replace(0);
-                while let Some(piece) = answer.chunk().await.map_err(unanswered)? {
+                while body.len() <= limit
+                    && let Some(piece) = answer.chunk().await.map_err(unanswered)?
+                {
                     body.extend_from_slice(&piece);
                     progress.send_replace(0);
                 }
                 match status.is_success() {
-                    true => Ok((length, Bytes::from(body))),
+                    true => Ok(Bytes::from(body)),
                     false => Err(refused(status, &String::from_utf8_lossy(&body))),
                 }
             };
@@ -102,7 +113,7 @@ impl Requests {
                 ErrorKind::UnexpectedEof,
                 "the server did not send the requested byte range",
             )),
-            _ => Ok((length, body)),
+            _ => Ok(body),
         }
     }
 
@@ -180,10 +191,32 @@ fn unanswered(error: reqwest::Error) -> Failure {
 pub(crate) fn kind(status: StatusCode) -> ErrorKind {
     match status {
         StatusCode::NOT_FOUND => ErrorKind::NotFound,
-        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => ErrorKind::PermissionDenied,
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::METHOD_NOT_ALLOWED => {
+            ErrorKind::PermissionDenied
+        }
         StatusCode::RANGE_NOT_SATISFIABLE | StatusCode::UNPROCESSABLE_ENTITY => ErrorKind::UnexpectedEof,
         StatusCode::INSUFFICIENT_STORAGE => ErrorKind::StorageFull,
         _ => ErrorKind::Other,
+    }
+}
+
+/// A server's text as one short line without control characters. Of a proxy's error page, that is the title.
+pub(crate) fn excerpt(text: &str) -> String {
+    let title = text
+        .split_once("<title>")
+        .and_then(|(_, rest)| rest.split_once("</title>"));
+    let text = title.map_or(text, |(title, _)| title);
+    let words = text.split(|c: char| c.is_whitespace() || c.is_control());
+    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+    words.join(" ").chars().take(MAX_REASON).collect()
+}
+
+/// A status with the server's text, unless the text only repeats the status.
+pub(crate) fn status_with(status: StatusCode, text: &str) -> String {
+    let (status, text) = (status.to_string(), excerpt(text));
+    match status.contains(&text) {
+        true => status,
+        false => format!("{status}: {text}"),
     }
 }
 
@@ -211,7 +244,7 @@ mod tests {
         let refused = |status: StatusCode, _: &str| Failure(Error::other(status.to_string()), false);
         let content = Bytes::from(vec![7; bytes]);
         let answer = requests.ask(None, Some(&content), |client| client.post(url), refused);
-        answer.unwrap().1
+        answer.unwrap()
     }
 
     /// Reads 4 MiB a second, and answers with the number of bytes.
@@ -248,6 +281,42 @@ mod tests {
             read_slowly(request).await
         });
         with_server(router, |url| assert_eq!(upload(url, 10), "10"));
+    }
+
+    #[test]
+    fn a_refusal_is_one_short_line() {
+        let shown = |text: &str| status_with(StatusCode::FORBIDDEN, text);
+        assert_eq!(shown("Forbidden\n"), "403 Forbidden");
+        assert_eq!(shown("over\r\n\x1bquota"), "403 Forbidden: over quota");
+        assert_eq!(
+            shown("<html><title>Blocked</title><body>"),
+            "403 Forbidden: Blocked"
+        );
+        assert_eq!(excerpt(&"ä".repeat(9000)).chars().count(), MAX_REASON);
+    }
+
+    #[test]
+    fn threads_send_their_requests_concurrently() {
+        let all_arrived = Arc::new(tokio::sync::Barrier::new(8));
+        let router = axum::Router::new().fallback(move || async move {
+            match tokio::time::timeout(Duration::from_secs(30), all_arrived.wait()).await {
+                Ok(_) => StatusCode::OK,
+                Err(_) => StatusCode::CONFLICT,
+            }
+        });
+        with_server(router, |url| {
+            let requests = Requests::new(None).unwrap();
+            let refused = |status: StatusCode, _: &str| Failure(Error::other(status.to_string()), false);
+            std::thread::scope(|scope| {
+                for _ in 0..8 {
+                    scope.spawn(|| {
+                        requests
+                            .ask(None, None, |client| client.get(url), refused)
+                            .unwrap()
+                    });
+                }
+            });
+        });
     }
 
     #[test]

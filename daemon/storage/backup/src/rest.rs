@@ -1,7 +1,7 @@
 //! A client of restic's REST protocol: other boards serve it ([`crate::server`]), and so do `rest-server` and `rclone serve restic`.
 
 use crate::kind::Kind;
-use crate::requests::{Requests, body, kind};
+use crate::requests::{Requests, body, kind, status_with};
 use crate::storage::Files;
 use crate::tries::Failure;
 use bytes::Bytes;
@@ -39,14 +39,14 @@ impl Rest {
         Ok(Self { requests, base })
     }
 
-    /// Asks for a path below the repository: the answer's length as the server tells it, and its body.
+    /// Asks for a path below the repository.
     fn ask(
         &self,
         method: &Method,
         path: &str,
         part: Option<(u32, u32)>,
         body: Option<Bytes>,
-    ) -> Result<(Option<u64>, Bytes)> {
+    ) -> Result<Bytes> {
         let url = self.base.join(path);
         let url = url.map_err(|error| Error::new(ErrorKind::InvalidInput, error))?;
         let request = |client: &Client| {
@@ -62,8 +62,23 @@ fn refused(status: StatusCode, text: &str) -> Failure {
     // Boards explain themselves in the words of the Engine API.
     let said: serde_json::Value = serde_json::from_str(text).unwrap_or_default();
     let text = said["message"].as_str().unwrap_or(text.trim());
-    let again = status == StatusCode::SERVICE_UNAVAILABLE || status == StatusCode::BAD_GATEWAY;
-    Failure(Error::new(kind(status), format!("{status}: {text}")), again)
+    let again = matches!(
+        status,
+        StatusCode::REQUEST_TIMEOUT
+            | StatusCode::TOO_MANY_REQUESTS
+            | StatusCode::BAD_GATEWAY
+            | StatusCode::SERVICE_UNAVAILABLE
+            | StatusCode::GATEWAY_TIMEOUT
+    );
+    let advice = match status {
+        StatusCode::UNAUTHORIZED => "; check the name and password in rest:https://NAME:PASSWORD@HOST/",
+        StatusCode::PAYLOAD_TOO_LARGE => "; raise the limit for uploads at the server or its proxy",
+        _ => "",
+    };
+    Failure(
+        Error::new(kind(status), status_with(status, text) + advice),
+        again,
+    )
 }
 
 fn path(kind: Kind, id: &Id) -> String {
@@ -80,26 +95,28 @@ impl Files for Rest {
 
     fn list(&self, kind: Kind) -> Result<Vec<(Id, u32)>> {
         if kind == Kind::Config {
-            return match self.ask(&Method::HEAD, "config", None, None) {
-                Ok((length, _)) => {
-                    let length = u32::try_from(length.unwrap_or_default()).unwrap_or_default();
-                    Ok(vec![(Id::default(), length)])
-                }
+            // The file is tiny, and a refusal of HEAD would have no text.
+            return match self.ask(&Method::GET, "config", None, None) {
+                Ok(config) => Ok(vec![(
+                    Id::default(),
+                    u32::try_from(config.len()).map_err(Error::other)?,
+                )]),
                 Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
                 Err(error) => Err(error),
             };
         }
-        let (_, body) = self.ask(&Method::GET, &format!("{}/", kind.dirname()), None, None)?;
-        let listed: Vec<Listed> = serde_json::from_slice(&body)?;
+        let body = self.ask(&Method::GET, &format!("{}/", kind.dirname()), None, None)?;
+        // Go encodes an empty list as null.
+        let listed: Option<Vec<Listed>> = serde_json::from_slice(&body)?;
         let known = listed
             .into_iter()
+            .flatten()
             .filter_map(|file| Some((file.name.parse().ok()?, file.size)));
         Ok(known.collect())
     }
 
     fn read(&self, kind: Kind, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes> {
-        let (_, content) = self.ask(&Method::GET, &path(kind, id), part, None)?;
-        Ok(content)
+        self.ask(&Method::GET, &path(kind, id), part, None)
     }
 
     fn write(&self, kind: Kind, id: &Id, content: BytesList) -> Result<()> {
@@ -137,6 +154,16 @@ mod tests {
             Method::DELETE => (StatusCode::NOT_FOUND, ""),
             _ => (StatusCode::FORBIDDEN, ""),
         }
+    }
+
+    #[test]
+    fn the_first_request_shows_the_servers_reason() {
+        let router = axum::Router::new().fallback(async || (StatusCode::FORBIDDEN, "account suspended"));
+        with_server(router, |url| {
+            let files = Rest::new(&format!("{url}/"), None).unwrap();
+            let refusal = files.list(Kind::Config).unwrap_err();
+            assert_eq!(refusal.to_string(), "403 Forbidden: account suspended");
+        });
     }
 
     #[test]

@@ -6,7 +6,7 @@
 use crate::folder::layout;
 use crate::kind::Kind;
 use crate::place::{Access, BucketLookup, S3Address};
-use crate::requests::{Requests, body, kind};
+use crate::requests::{Requests, body, excerpt, kind, status_with};
 use crate::storage::Files;
 use crate::tries::Failure;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -24,6 +24,8 @@ use std::time::Duration;
 const VALID: Duration = Duration::from_secs(3600);
 /// Servers without regions go by this name.
 const REGION: &str = "us-east-1";
+/// The header with an upload's checksum.
+const CHECKSUM: &str = "content-md5";
 
 /// A repository's files in a bucket.
 #[derive(Debug)]
@@ -68,6 +70,23 @@ struct Refusal {
     region: String,
     /// The bucket's server, if it is another one.
     endpoint: String,
+}
+
+impl Refusal {
+    /// Text that is not an error of S3, such as a proxy's page, becomes the message.
+    fn parse(text: &str) -> Self {
+        let parsed: Self = quick_xml::de::from_str(text).unwrap_or_default();
+        Self {
+            message: excerpt(if parsed.code.is_empty() {
+                text
+            } else {
+                &parsed.message
+            }),
+            code: excerpt(&parsed.code),
+            endpoint: excerpt(&parsed.endpoint),
+            region: parsed.region,
+        }
+    }
 }
 
 impl S3 {
@@ -137,16 +156,15 @@ impl S3 {
             let bucket = self.bucket(region).map_err(Error::other)?;
             let request = |client: &Client| {
                 // Signed for each attempt, as the previous one may have taken long.
-                let url = self.sign(&bucket, method, name, query);
+                let url = self.sign(&bucket, method, name, query, checksum.as_deref());
                 let request = client.request(method.clone(), url);
                 match &checksum {
-                    Some(checksum) => request.header("content-md5", checksum),
+                    Some(checksum) => request.header(CHECKSUM, checksum),
                     None => request,
                 }
             };
             let refused = |status, text: &str| self.refused(status, text);
-            let (_, content) = self.requests.ask(part, body, request, refused)?;
-            Ok(content)
+            self.requests.ask(part, body, request, refused)
         };
         let region = self.region();
         match ask(&region) {
@@ -155,10 +173,24 @@ impl S3 {
         }
     }
 
-    fn sign(&self, bucket: &Bucket, method: &Method, name: &str, query: &[(&str, &str)]) -> Url {
+    fn sign(
+        &self,
+        bucket: &Bucket,
+        method: &Method,
+        name: &str,
+        query: &[(&str, &str)],
+        checksum: Option<&str>,
+    ) -> Url {
         let credentials = Some(&self.credentials);
         match *method {
-            Method::PUT => bucket.put_object(credentials, name).sign(VALID),
+            Method::PUT => {
+                let mut put = bucket.put_object(credentials, name);
+                // Amazon refuses this header unless it is signed.
+                if let Some(checksum) = checksum {
+                    put.headers_mut().insert(CHECKSUM, checksum);
+                }
+                put.sign(VALID)
+            }
             Method::DELETE => bucket.delete_object(credentials, name).sign(VALID),
             _ => {
                 let mut get = bucket.get_object(credentials, name);
@@ -171,7 +203,7 @@ impl S3 {
     }
 
     fn refused(&self, status: StatusCode, text: &str) -> Failure {
-        let refusal: Refusal = quick_xml::de::from_str(text).unwrap_or_default();
+        let refusal = Refusal::parse(text);
         if !refusal.region.is_empty() {
             let mut region = self.region.lock();
             region.clone_from(&refusal.region);
@@ -196,17 +228,21 @@ fn explain(status: StatusCode, refusal: &Refusal, bucket: &str) -> Failure {
         "NoSuchBucket" => format!("the server has no bucket {bucket}: create the bucket first"),
         "InvalidAccessKeyId" => "the server does not know the access key".to_owned(),
         "SignatureDoesNotMatch" => "the secret key does not match the access key".to_owned(),
-        "AccessDenied" => "the access key lacks permission for this request".to_owned(),
+        // With another message, this code also stands for an expired request, a wrong signature or an exceeded quota.
+        "AccessDenied" if ["", "Access Denied"].contains(&message.trim_end_matches('.')) => {
+            "the access key lacks permission for this request".to_owned()
+        }
         "RequestTimeTooSkewed" => "the clocks of this board and the server differ too much".to_owned(),
         "PermanentRedirect" => format!("bucket {bucket} is at another endpoint: {endpoint}"),
         _ => "the server rejected the request".to_owned(),
     };
     let text = match (code.as_str(), message.as_str()) {
-        ("", _) => format!("{reason} ({status})"),
+        ("", message) => format!("{reason} ({})", status_with(status, message)),
         (code, "") => format!("{reason} ({code})"),
         (code, message) => format!("{reason} ({code}: {message})"),
     };
-    let again = status.is_server_error()
+    let is_lasting = [StatusCode::NOT_IMPLEMENTED, StatusCode::INSUFFICIENT_STORAGE].contains(&status);
+    let again = (status.is_server_error() && !is_lasting)
         || status == StatusCode::TOO_MANY_REQUESTS
         || ["RequestTimeout", "SlowDown"].contains(&code.as_str());
     Failure(Error::new(kind(status), text), again)
@@ -262,7 +298,7 @@ impl Files for S3 {
             match (listing.is_truncated, listing.next_continuation_token) {
                 (false, _) => return Ok(found),
                 // Files that are missing in the list would count as removed.
-                (true, next) if next.is_empty() => {
+                (true, next) if next.is_empty() || next == token => {
                     return Err(Error::other("the server sent an incomplete listing"));
                 }
                 (true, next) => token = next,
@@ -282,8 +318,11 @@ impl Files for S3 {
     }
 
     fn remove(&self, kind: Kind, id: &Id) -> Result<()> {
-        self.ask(&Method::DELETE, &self.name(kind, id), &[], None, None)
-            .map(drop)
+        match self.ask(&Method::DELETE, &self.name(kind, id), &[], None, None) {
+            // The answer to the previous attempt was lost. Unlike Amazon, some servers report a missing object.
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            removed => removed.map(drop),
+        }
     }
 }
 
@@ -320,7 +359,7 @@ mod tests {
     #[test]
     fn refusals_are_explained() {
         let explained = |status: StatusCode, text: &str| {
-            let refusal = quick_xml::de::from_str(text).unwrap_or_default();
+            let refusal = Refusal::parse(text);
             let Failure(error, again) = explain(status, &refusal, "home");
             (error.to_string(), again)
         };
@@ -331,9 +370,12 @@ mod tests {
             explained(StatusCode::NOT_FOUND, text),
             (missing.to_owned(), false)
         );
-        let busy = "the server rejected the request (503 Service Unavailable)";
+        let text = "<Error><Code>AccessDenied</Code><Message>Request has expired</Message></Error>";
+        let expired = "the server rejected the request (AccessDenied: Request has expired)";
+        assert_eq!(explained(StatusCode::FORBIDDEN, text).0, expired);
+        let busy = "the server rejected the request (503 Service Unavailable: busy)";
         assert_eq!(
-            explained(StatusCode::SERVICE_UNAVAILABLE, "<html>busy"),
+            explained(StatusCode::SERVICE_UNAVAILABLE, "<html><title>busy</title>"),
             (busy.to_owned(), true)
         );
     }
@@ -388,10 +430,14 @@ mod tests {
     }
 
     #[test]
-    fn uploads_have_the_checksum_that_object_lock_requires() {
-        let locked_bucket = async |request: Request| match request.headers().get("content-md5") {
-            Some(sum) if sum == "kAFQmDzST7DWlj99KOF/cg==" => StatusCode::OK,
-            _ => StatusCode::BAD_REQUEST,
+    fn uploads_have_a_signed_checksum() {
+        let locked_bucket = async |request: Request| {
+            let query = request.uri().query().unwrap_or_default();
+            let is_signed = query.contains("X-Amz-SignedHeaders=content-md5%3Bhost");
+            match request.headers().get(CHECKSUM) {
+                Some(sum) if is_signed && sum == "kAFQmDzST7DWlj99KOF/cg==" => StatusCode::OK,
+                _ => StatusCode::BAD_REQUEST,
+            }
         };
         with_server(axum::Router::new().fallback(locked_bucket), |url| {
             let (address, access) = bucket_at(url);

@@ -5,6 +5,7 @@
 use crate::folder::{RESERVE, check_unused, layout};
 use crate::kind::Kind;
 use crate::place::{Access, SftpAddress};
+use crate::requests::excerpt;
 use crate::ssh::{Connection, Ssh};
 use crate::storage::Files;
 use crate::tries::{Failure, Tries};
@@ -40,7 +41,7 @@ type Asked<T> = std::result::Result<T, SftpError>;
 pub(crate) struct Sftp {
     folder: String,
     ssh: Ssh,
-    /// The connection, while there is one.
+    /// The connection, while there is one. The requests of all threads are in flight on it together.
     session: Mutex<Option<Arc<Session>>>,
     tries: Tries,
 }
@@ -192,8 +193,11 @@ impl Session {
             .iter()
             .filter(|file| is_left(&file.filename, modified(file), now));
         for file in left {
-            // The next list has it again.
-            let _ = self.sftp.remove(format!("{folder}/{}", file.filename)).await;
+            let removed = self.sftp.remove(format!("{folder}/{}", file.filename)).await;
+            // A server that does not delete would refuse each file, at every listing.
+            if removed.is_err() {
+                break;
+            }
         }
         Ok(files)
     }
@@ -359,7 +363,7 @@ fn refused(status: &Status) -> Error {
     };
     let text = match status.error_message.as_str() {
         "" => status.status_code.to_string(),
-        text => text.to_owned(),
+        text => excerpt(text),
     };
     Error::new(kind, text)
 }
