@@ -8,6 +8,7 @@ use clap::{ArgGroup, Parser};
 use lab::Lab;
 use std::time::Duration;
 
+use backups::{library, pauses, photos, restore, writer};
 use system::System;
 use table::Table;
 
@@ -20,10 +21,8 @@ mod many;
 mod measure;
 mod network;
 mod nodes;
-mod photos;
 mod plan;
 mod pull;
-mod restore;
 mod routes;
 mod rules;
 mod system;
@@ -44,6 +43,9 @@ Examples:
   cargo lab bench -- --backups                      how long a backup pauses a writer, with and without 100,000 files
   cargo lab bench -- --photos                       backups, a restore and a move of 1 GB, beside restic
   cargo lab bench -- --restore                      the restore of an app with 2 GB of files, of which 20 MB have changed
+  cargo lab bench -- --library                      backups of 30,000 folders over a long line, beside restic
+  cargo lab bench -- --large-library                the jobs' memory with 300,000 folders
+  cargo lab bench -- --pauses postgresql            how long a backup pauses a busy database of 2 GB
   cargo lab bench -- --downloads                    images of 900 MB from the LAN, beside ctr
   cargo lab bench -- --network                      what virtual addresses and the mesh cost
   cargo lab bench -- --networks 50x20               50 networks with 20 services each
@@ -107,6 +109,18 @@ struct Arguments {
     /// Measure the restore of an app whose files have hardly changed instead
     #[arg(long, group = "other")]
     restore: bool,
+    /// Measure backups of many folders to a distant server beside restic instead
+    #[arg(long, group = "other")]
+    library: bool,
+    /// Measure backups of ten times as many folders instead, without restic
+    #[arg(long, group = "other", conflicts_with = "rounds")]
+    large_library: bool,
+    /// Measure how long backups pause this database instead
+    #[arg(long, group = "other", value_name = "DATABASE")]
+    pauses: Option<pauses::Program>,
+    /// The most transactions a second of that database
+    #[arg(long, requires = "pauses", default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..))]
+    rate: u32,
     /// Measure pulls of large images beside ctr instead
     #[arg(long, group = "other")]
     downloads: bool,
@@ -124,8 +138,8 @@ fn main() -> Result<()> {
             routes::all(lab, arguments.rounds, tell)
         })
     } else if arguments.backups {
-        on_boards(1, &backups::COLUMNS, |lab, tell| {
-            backups::all(lab, arguments.rounds, tell)
+        on_boards(1, &writer::COLUMNS, |lab, tell| {
+            writer::all(lab, arguments.rounds, tell)
         })
     } else if arguments.photos {
         on_boards(2, &photos::COLUMNS, |lab, tell| {
@@ -134,6 +148,16 @@ fn main() -> Result<()> {
     } else if arguments.restore {
         on_boards(1, &restore::COLUMNS, |lab, tell| {
             restore::all(lab, arguments.rounds, tell)
+        })
+    } else if arguments.library {
+        on_boards(1, &library::COLUMNS, |lab, tell| {
+            library::beside_restic(lab, arguments.rounds, tell)
+        })
+    } else if arguments.large_library {
+        on_boards(1, &["Bramble"], library::tenfold)
+    } else if let Some(program) = arguments.pauses {
+        on_boards(1, &pauses::COLUMNS, |lab, tell| {
+            pauses::all(lab, program, arguments.rate, arguments.rounds, tell)
         })
     } else if arguments.downloads {
         on_boards(1, &downloads::COLUMNS, |lab, tell| {

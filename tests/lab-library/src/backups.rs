@@ -23,12 +23,23 @@ impl Repository {
     /// When that fails.
     pub fn init(lab: &Lab, board: &Board) -> Result<Self> {
         let folder = lab.name().dir().join("usb");
-        bramble(board, &["backup", "init", &folder.to_string_lossy()]).ok()?;
+        Self::init_at(board, &folder.to_string_lossy(), &folder)
+    }
+
+    /// The same for any place, such as a server, whose files are in `folder`.
+    ///
+    /// # Errors
+    /// When that fails.
+    pub fn init_at(board: &Board, place: &str, folder: &Path) -> Result<Self> {
+        bramble(board, &["backup", "init", place]).ok()?;
         let said = bramble(board, &["backup", "key"]).ok()?;
         let mut words = said.split_whitespace();
         let key = words.find(|word| word.matches('-').count() == 6);
         let key = key.with_context(|| format!("no key in: {said}"))?.to_owned();
-        Ok(Repository { folder, key })
+        Ok(Repository {
+            folder: folder.to_owned(),
+            key,
+        })
     }
 
     /// Its folder.

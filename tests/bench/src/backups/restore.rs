@@ -7,9 +7,9 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use super::files::{data_of, fill};
+use super::writer::longest_gap;
 use crate::TIMEOUT;
-use crate::backups::longest_gap;
-use crate::photos::fill;
 
 pub const COLUMNS: [&str; 1] = ["2 GB with 20 MB changed"];
 const FILES: usize = 500;
@@ -30,7 +30,7 @@ pub fn all(lab: &Lab, rounds: usize, mut tell: impl FnMut(usize, &str, String)) 
         seen.display()
     );
     board.docker(&words_with(&create, HEARTBEAT)).ok()?;
-    let (times, data) = (seen.join("times"), board.state_dir().join("volumes/photos/_data"));
+    let (times, data) = (seen.join("times"), data_of(board, "photos"));
     wait_for_heartbeat(lab, &times)?;
     fill(&data, FILES, FILE_SIZE)?;
     bramble(board, &words("backup album")).ok()?;
