@@ -314,11 +314,73 @@ fn dropping(destinations: u8) -> Table {
         to: (1..=destinations).map(to).collect(),
     };
     table.chain("turns", [Rule::Balance(rule)]);
-    let calls = ["udp dport 8080 jump turns".into()];
+    let ports = [(vec![Value::Port(8080)], "turns".to_owned())];
+    table.set("ports", Set::jumps(&[Type::Port], ports));
+    // These rules keep a packet in the chain for long enough to meet a change there.
+    let slow = std::iter::repeat_n("fib daddr type broadcast accept".into(), 300);
+    let calls = slow.chain(["udp dport vmap @ports".into()]);
     table.base_chain("calling", "nat hook output priority -100", calls);
     let handed = ["ct status dnat drop".into()];
     table.base_chain("sending", "filter hook output priority filter", handed);
     table
+}
+
+/// Calls port 8080 of [`dropping`] for as long as the changes take.
+async fn assert_no_call_is_missed(changes: impl Future<Output = ()>) {
+    let changing = Arc::new(());
+    let goes_on = Arc::downgrade(&changing);
+    let calls = inside(None, move || {
+        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let call = || socket.send_to(b"?", (Ipv4Addr::LOCALHOST, 8080));
+        std::iter::from_fn(|| goes_on.upgrade().map(|_| call())).any(|sent| sent.is_ok())
+    });
+    let changes = async move {
+        changes.await;
+        drop(changing);
+    };
+    let (is_missed, ()) = tokio::join!(calls, changes);
+    assert!(!is_missed, "a call was handed to nobody");
+}
+
+#[test]
+fn no_call_is_missed_while_a_restarted_daemon_replaces_the_table() {
+    place::run(async |_| {
+        let table = dropping(2);
+        nftables::apply(None, None, &table).await.unwrap();
+        let changes = async {
+            for _ in 0..30 {
+                nftables::apply(None, None, &table).await.unwrap();
+            }
+        };
+        assert_no_call_is_missed(changes).await;
+    });
+}
+
+#[test]
+fn a_replaced_table_is_never_deleted_and_keeps_nothing_old() {
+    place::run(async |_| {
+        let handles = |mut objects: Objects| {
+            objects.retain(|name, _| name.starts_with("table "));
+            objects
+        };
+        let few = News {
+            tasks: [(10, (0, true)), (11, (0, true))].into(),
+            ports: [((0, 8080), 0)].into(),
+            ..News::default()
+        };
+        for (mut before, after) in tables(&thousand()).into_iter().zip(tables(&few)) {
+            before.chain("stale", ["accept".into()]);
+            let jumps = [(vec![Value::Port(1)], "stale".to_owned())];
+            before.set("stale", Set::jumps(&[Type::Port], jumps));
+            nftables::apply(None, None, &before).await.unwrap();
+            let old = listed(None);
+            nftables::apply(None, None, &after).await.unwrap();
+            let refilled = listed(None);
+            nftables::by_nft(None, &after.to_string()).await.unwrap();
+            assert_eq!(without_handles(&refilled), without_handles(&listed(None)));
+            assert_eq!(handles(refilled), handles(old));
+        }
+    });
 }
 
 #[test]
@@ -326,23 +388,14 @@ fn no_call_is_missed_while_its_destinations_change() {
     place::run(async |_| {
         let mut before = dropping(1);
         nftables::apply(None, None, &before).await.unwrap();
-        let changing = Arc::new(());
-        let goes_on = Arc::downgrade(&changing);
-        let calls = inside(None, move || {
-            let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-            let call = || socket.send_to(b"?", (Ipv4Addr::LOCALHOST, 8080));
-            std::iter::from_fn(|| goes_on.upgrade().map(|_| call())).any(|sent| sent.is_ok())
-        });
         let changes = async move {
             for destinations in [2, 3, 1].into_iter().cycle().take(300) {
                 let after = dropping(destinations);
                 nftables::apply(None, Some(&before), &after).await.unwrap();
                 before = after;
             }
-            drop(changing);
         };
-        let (is_missed, ()) = tokio::join!(calls, changes);
-        assert!(!is_missed, "a call was handed to nobody");
+        assert_no_call_is_missed(changes).await;
     });
 }
 

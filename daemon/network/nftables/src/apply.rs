@@ -11,6 +11,7 @@ use tokio::{
 
 use crate::{
     Change, Error, KernelError, Table, TableId, netlink, netns, nft,
+    refill::Refill,
     refused::{self, Rules},
 };
 
@@ -60,9 +61,10 @@ async fn replace(netns: Option<&Path>, table: &Table, mut refused: Rules) -> Res
     if let Ok(true) = replace_by_netlink(netns, table).await {
         return Ok(());
     }
+    let listing = list(netns, table.id).await;
     loop {
         let wanted = table.without(&refused);
-        let answer = match by_nft(netns, &wanted.to_string()).await {
+        let answer = match load(netns, &wanted, listing.as_deref()).await {
             Ok(()) => break,
             Err(Error::Rejected(answer)) if answer.contains(NO_MODULE) => answer,
             Err(error) => return Err(error),
@@ -76,6 +78,28 @@ async fn replace(netns: Option<&Path>, table: &Table, mut refused: Rules) -> Res
     // Only now: the rejection could also have been caused by a required rule.
     refused::note(table.id.family, &refused);
     Ok(())
+}
+
+/// The table that is in force, without its elements. None if there is no such table, or if `nft` can't list it.
+async fn list(netns: Option<&Path>, table: TableId) -> Option<String> {
+    // A new task has no table, and its start should not wait for a second process.
+    if !blocking(netns, move || netlink::has_table(table)).await.ok()? {
+        return None;
+    }
+    run_nft(netns, &format!("list table {table}\n")).await.ok()
+}
+
+/// Refills the table that is in force. A table whose hooks or types don't fit is deleted and created again.
+async fn load(netns: Option<&Path>, table: &Table, listing: Option<&str>) -> Result<(), Error> {
+    if let Some(refill) = listing.and_then(|listing| Refill::new(listing, table)) {
+        match by_nft(netns, &refill.to_string()).await {
+            Ok(()) => return Ok(()),
+            Err(error) => {
+                tracing::debug!(%error, table = %table.id, "refilling a table failed, creating it again")
+            }
+        }
+    }
+    by_nft(netns, &table.to_string()).await
 }
 
 /// Removes tables, whether or not they are there.
@@ -93,9 +117,7 @@ pub async fn remove(netns: Option<&Path>, tables: &[TableId]) -> Result<(), Erro
 /// # Errors
 /// [`Error::Kernel`] with the kernel's words.
 pub async fn has_table(table: TableId) -> Result<bool, Error> {
-    tokio::task::spawn_blocking(move || netlink::has_table(table))
-        .await
-        .map_err(KernelError::when("waiting for", "a thread"))?
+    blocking(None, move || netlink::has_table(table)).await
 }
 
 /// Makes a change without a process, wholly or not at all. False if it is one that only `nft` can make; then nothing has changed.
@@ -124,16 +146,19 @@ pub async fn replace_by_netlink(netns: Option<&Path>, table: &Table) -> Result<b
 }
 
 async fn commit(netns: Option<&Path>, batch: netlink::Batch) -> Result<(), Error> {
-    let commit = move || netlink::commit(&batch);
-    let committed = async {
-        match netns {
-            Some(path) => netns::inside(path, commit).await,
-            None => tokio::task::spawn_blocking(commit)
-                .await
-                .map_err(KernelError::when("waiting for", "a thread"))?,
-        }
-    };
-    patiently(committed).await
+    patiently(blocking(netns, move || netlink::commit(&batch))).await
+}
+
+async fn blocking<T: Send + 'static>(
+    netns: Option<&Path>,
+    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
+) -> Result<T, Error> {
+    match netns {
+        Some(path) => netns::inside(path, work).await,
+        None => tokio::task::spawn_blocking(work)
+            .await
+            .map_err(KernelError::when("waiting for", "a thread"))?,
+    }
 }
 
 /// Gives `nft` a script, which it runs wholly or not at all.
@@ -141,6 +166,11 @@ async fn commit(netns: Option<&Path>, batch: netlink::Batch) -> Result<(), Error
 /// # Errors
 /// [`Error::Rejected`] with nft's words, or [`Error::Kernel`] if the namespace cannot be entered.
 pub async fn by_nft(netns: Option<&Path>, script: &str) -> Result<(), Error> {
+    run_nft(netns, script).await.map(drop)
+}
+
+/// Returns what `nft` prints.
+async fn run_nft(netns: Option<&Path>, script: &str) -> Result<String, Error> {
     let nft = match netns {
         Some(path) => netns::inside(path, start).await?,
         None => start()?,
@@ -148,7 +178,7 @@ pub async fn by_nft(netns: Option<&Path>, script: &str) -> Result<(), Error> {
     patiently(feed(nft, script)).await
 }
 
-async fn patiently(work: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
+async fn patiently<T>(work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     timeout(TIMEOUT, work)
         .await
         .unwrap_or_else(|_| Err(Error::Rejected("timed out".to_owned())))
@@ -157,16 +187,16 @@ async fn patiently(work: impl Future<Output = Result<(), Error>>) -> Result<(), 
 /// A process is born into the namespace of the thread that starts it.
 fn start() -> Result<Child, Error> {
     Command::new("nft")
-        .args(["-f", "-"])
+        .args(["--terse", "-f", "-"])
         .stdin(Stdio::piped())
-        .stdout(Stdio::null())
+        .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
         .map_err(rejected)
 }
 
-async fn feed(mut nft: Child, script: &str) -> Result<(), Error> {
+async fn feed(mut nft: Child, script: &str) -> Result<String, Error> {
     // nft reads all input before it writes, so writing first can't deadlock. If it exited early, its message matters more than the
     // broken pipe.
     let written = match nft.stdin.take() {
@@ -179,7 +209,8 @@ async fn feed(mut nft: Child, script: &str) -> Result<(), Error> {
             String::from_utf8_lossy(&output.stderr).trim().to_owned(),
         ));
     }
-    written.map_err(rejected)
+    written.map_err(rejected)?;
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 fn rejected(error: std::io::Error) -> Error {

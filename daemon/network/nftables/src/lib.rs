@@ -21,6 +21,7 @@ mod error;
 mod netlink;
 pub mod netns;
 mod nft;
+mod refill;
 mod refused;
 mod table;
 mod value;

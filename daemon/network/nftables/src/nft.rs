@@ -12,19 +12,24 @@ use crate::{
 /// can delete it, whether or not there was one. Connections outlive it: the kernel remembers their translations.
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let id = self.id;
-        writeln!(f, "{}table {id} {{", removal(id))?;
-        for (name, set) in &self.sets {
-            write_set(f, name, set)?;
-        }
-        for shift in &self.shifts {
-            write_shift(f, *shift)?;
-        }
-        for (name, chain) in &self.chains {
-            write_chain(f, id.family, name, chain)?;
-        }
-        f.write_str("}\n")
+        f.write_str(&removal(self.id))?;
+        write_table(f, self)
     }
+}
+
+/// Writes the block that adds a table's content to whatever the table has.
+pub fn write_table(f: &mut fmt::Formatter<'_>, table: &Table) -> fmt::Result {
+    writeln!(f, "table {} {{", table.id)?;
+    for (name, set) in &table.sets {
+        write_set(f, name, set)?;
+    }
+    for shift in &table.shifts {
+        write_shift(f, *shift)?;
+    }
+    for (name, chain) in &table.chains {
+        write_chain(f, table.id.family, name, chain)?;
+    }
+    f.write_str("}\n")
 }
 
 /// A script that makes the change in one transaction.
