@@ -2,12 +2,14 @@
 //!
 //! The scan takes a shared lock, so backups can run concurrently. The exclusive lock is only taken if there is something to repair.
 
+use crate::cache::SMALL_PACK;
 use crate::cipher::id_from;
 use crate::damage::{Loss, Survey};
 use crate::error::Error;
 use crate::folder::layout;
 use crate::kind::Kind;
 use crate::lock::{Mode, SHORT_WAIT};
+use crate::parallel::{self, SMALL_READS};
 use crate::problems::Problems;
 use crate::repository::Opened;
 use crate::snapshots::in_order;
@@ -15,7 +17,7 @@ use crate::storage::{Listing, is_damage};
 use model::Snapshot;
 use ring::digest::{Context, SHA256};
 use rustic_core::jiff::Timestamp;
-use rustic_core::repofile::{BlobType, SnapshotFile};
+use rustic_core::repofile::SnapshotFile;
 use rustic_core::{Id, RusticProgress as _};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +25,8 @@ use std::io;
 
 /// Bytes that are read at a time: restic's packs have up to 128 MiB.
 const PIECE: u32 = 8 << 20;
+/// Large packs that are read at a time: one is hashed while the other arrives. More would make a disk seek.
+const LARGE_READS: usize = 2;
 /// Every pack is read back within so many nights.
 const MAX_NIGHTS: u64 = 30;
 /// A night reads about this much at least, so small repositories are read more often.
@@ -99,6 +103,8 @@ impl Opened {
     /// # Errors
     /// If the repository is unreachable. Damage is not an error.
     pub fn check(&self, depth: Depth) -> Result<Checked, Error> {
+        // Only what the repository has now counts.
+        self.storage.cache.clear();
         let mut checked = Checked::default();
         let lock = self.lock_for_reading()?;
         let mut findings = self.find_damaged_files(depth, &mut checked)?;
@@ -128,16 +134,11 @@ impl Opened {
     }
 
     fn find_damaged_files(&self, depth: Depth, checked: &mut Checked) -> Result<Findings, Error> {
-        let (mut findings, mut indexed) = (Findings::default(), BTreeMap::new());
+        let mut findings = Findings::default();
         let bad_snapshots = self.snapshot_files()?.1;
-        let bad_indexes = self.each_index(|_, file| {
-            indexed.extend(
-                file.packs
-                    .iter()
-                    .map(|pack| (*pack.id, (pack.pack_size(), pack.blob_type()))),
-            );
-            Ok(())
-        })?;
+        let (packs, bad_indexes) = self.indexed_packs()?;
+        let packs = packs.into_iter().filter(|pack| !pack.is_marked);
+        let mut indexed = BTreeMap::from_iter(packs.map(|pack| (pack.id, (pack.size, pack.has_trees))));
         for (kind, files) in [(Kind::Snapshot, bad_snapshots), (Kind::Index, bad_indexes)] {
             for (id, size) in files {
                 let unknown = || Fault::Unreadable("unknown file format".to_owned());
@@ -148,20 +149,26 @@ impl Opened {
         let stored: BTreeMap<Id, u32> = self.storage.list(Kind::Pack)?.into_iter().collect();
         checked.total = indexed.values().map(|(size, _)| u64::from(*size)).sum();
         let day = Timestamp::now().as_second().unsigned_abs() / 86_400;
-        indexed.retain(|id, (size, kind)| {
+        indexed.retain(|id, (size, has_trees)| {
             depth == Depth::All
-                || *kind == BlobType::Tree
+                || *has_trees
                 || stored.get(id) != Some(size)
                 || is_due(id, checked.total, day)
         });
         checked.read = indexed.values().map(|(size, _)| u64::from(*size)).sum();
         let counter = self.report.counter();
         counter.set_length(checked.read);
-        for (id, (size, _)) in indexed {
-            if let Some(fault) = self.verify(Kind::Pack, &id, stored.get(&id).copied().unwrap_or(size))? {
+        let due = indexed.into_iter().map(|(id, (size, _))| (id, size));
+        let (small, large): (Listing, Listing) = due.partition(|(_, size)| *size <= SMALL_PACK);
+        for (packs, threads) in [(small, SMALL_READS), (large, LARGE_READS)] {
+            let faults = parallel::map(packs, threads, |(id, size)| {
+                let fault = self.verify(Kind::Pack, &id, stored.get(&id).copied().unwrap_or(size))?;
+                counter.inc(size.into());
+                Ok::<_, Error>(fault.map(|fault| (id, fault)))
+            })?;
+            for (id, fault) in faults.into_iter().flatten() {
                 findings.add(Kind::Pack, id, fault);
             }
-            counter.inc(size.into());
         }
         Ok(findings)
     }
@@ -171,12 +178,10 @@ impl Opened {
         let is_intact = || {
             let mut hash = Context::new(&SHA256);
             for offset in (0..size).step_by(PIECE as usize) {
-                hash.update(
-                    &self
-                        .storage
-                        .files
-                        .read(kind, id, Some((offset, PIECE.min(size - offset))))?,
-                );
+                let part = (offset, PIECE.min(size - offset));
+                let piece = self.storage.files.read(kind, id, Some(part))?;
+                hash.update(&piece);
+                self.storage.cache.offer(id, offset, &piece);
             }
             io::Result::Ok(id_from(&hash.finish()) == *id)
         };

@@ -14,7 +14,7 @@ const NONCE_LENGTH: usize = 16;
 /// The bytes that sealing adds: the nonce and the MAC.
 pub(crate) const SEAL_OVERHEAD: usize = NONCE_LENGTH + 16;
 /// The first byte of a file whose JSON is compressed.
-const COMPRESSED: u8 = 2;
+pub(crate) const COMPRESSED: u8 = 2;
 /// Largest JSON of a lock, in bytes.
 const MAX_JSON: usize = 64 << 10;
 

@@ -3,6 +3,7 @@
 //! Such a snapshot gets the tag `damaged`, and loses it when a later backup has saved the same blobs again. If that did not happen, the
 //! files are written off before the next prune, which can't run otherwise: they get [`LOST_SUFFIX`] and keep only the parts that are left.
 
+use crate::blobs::Blobs;
 use crate::empty_tree;
 use crate::error::Error;
 use crate::kind::Kind;
@@ -83,11 +84,24 @@ impl<'a> Survey<'a> {
         })
     }
 
+    fn tree(&self, id: TreeId) -> Result<Tree, Error> {
+        let blobs = Blobs {
+            repository: &self.repository,
+            storage: &self.opened.storage,
+            cipher: &self.opened.cipher,
+        };
+        match blobs.tree(id)? {
+            Some(tree) => Ok(tree),
+            // A second attempt, whose error has the reason.
+            None => self.opened.checked(self.repository.get_tree(&id)),
+        }
+    }
+
     fn walk(&mut self, id: TreeId) -> Result<Option<Rc<Loss>>, Error> {
         if let Some(known) = self.seen.get(&id) {
             return Ok(known.clone());
         }
-        let mut tree = self.opened.checked(self.repository.get_tree(&id))?;
+        let mut tree = self.tree(id)?;
         let mut loss = Loss::default();
         for node in &mut tree.nodes {
             let name = node

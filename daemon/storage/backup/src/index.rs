@@ -1,12 +1,14 @@
 //! Reading and repairing the index. The headers of packs have all that it says, so nothing is lost with an index file.
 
+use crate::cache::PackSummary;
 use crate::cipher::id_of;
 use crate::error::Error;
 use crate::kind::Kind;
+use crate::parallel::{self, SMALL_READS};
 use crate::repository::Opened;
 use crate::storage::Listing;
-use rustic_core::Id;
 use rustic_core::repofile::{IndexFile, IndexPack};
+use rustic_core::{FileType, Id, ReadBackend as _};
 use std::collections::BTreeSet;
 
 /// Blobs in one index file: restic keeps those below 8 MiB.
@@ -19,7 +21,7 @@ impl Opened {
         mut visit: impl FnMut(Id, IndexFile) -> Result<(), Error>,
     ) -> Result<Listing, Error> {
         let mut unreadable = Vec::new();
-        for (id, size) in self.storage.list(Kind::Index)? {
+        for (id, size) in self.storage.list_and_prefetch(Kind::Index)? {
             match self.repository.get_file(&id.into()) {
                 Ok(file) => visit(id, file)?,
                 Err(_) => {
@@ -31,34 +33,36 @@ impl Opened {
         Ok(unreadable)
     }
 
-    /// Packs that no readable index file lists, and the unreadable index files.
-    fn unindexed(&self) -> Result<(Vec<IndexPack>, Listing), Error> {
-        let mut known = BTreeSet::new();
-        let unreadable = self.each_index(|_, file| {
-            known.extend(
-                file.packs
-                    .iter()
-                    .chain(&file.packs_to_delete)
-                    .map(|pack| *pack.id),
-            );
-            Ok(())
-        })?;
-        let mut packs = Vec::new();
-        for (id, size) in self.storage.list(Kind::Pack)? {
-            if known.contains(&id) {
-                continue;
+    /// The packs that the index lists, and the index files that can't be read. A job parses each file once for this.
+    pub(crate) fn indexed_packs(&self) -> Result<(Vec<PackSummary>, Listing), Error> {
+        let (storage, mut packs, mut unreadable) = (&*self.storage, Vec::new(), Vec::new());
+        for (id, size) in storage.list_and_prefetch(Kind::Index)? {
+            if storage.cache.summary(&id).is_none() && storage.read_full(FileType::Index, &id).is_err() {
+                storage.tolerate()?;
             }
-            match self.read_header(id, size) {
-                Some(pack) => packs.push(pack),
-                None if self.storage.is_reachable() => {}
-                None => {
-                    return Err(self
-                        .storage
-                        .error("it became unreachable while its index was being rebuilt"));
-                }
+            match storage.cache.summary(&id) {
+                Some(summary) => packs.extend_from_slice(&summary),
+                None => unreadable.push((id, size)),
             }
         }
         Ok((packs, unreadable))
+    }
+
+    /// Packs that no readable index file lists, and the unreadable index files.
+    fn unindexed(&self) -> Result<(Vec<IndexPack>, Listing), Error> {
+        let (known, unreadable) = self.indexed_packs()?;
+        let known: BTreeSet<Id> = known.into_iter().map(|pack| pack.id).collect();
+        let mut unknown = self.storage.list(Kind::Pack)?;
+        unknown.retain(|(id, _)| !known.contains(id));
+        let packs = parallel::map(unknown, SMALL_READS, |(id, size)| {
+            match self.read_header(id, size) {
+                None if !self.storage.is_reachable() => Err(self
+                    .storage
+                    .error("it became unreachable while its index was being rebuilt")),
+                pack => Ok(pack),
+            }
+        })?;
+        Ok((packs.into_iter().flatten().collect(), unreadable))
     }
 
     /// Lets this process work with a damaged index, without a change to the repository.

@@ -10,7 +10,9 @@
 //!                     │                └─ index (repairs) ── packs (their format) ── cipher
 //!                     ├─ lock: restic's locks, which all of these take
 //!                     ├─ restore ── target (paths that stay inside a folder), metadata (owners, modes, times)
-//!                     └─ storage ─┬─ folder: the repository's files on a disk of this board ── server (for other boards)
+//!                     ├─ blobs (reads them for restores and checks) ── trees (their parser)
+//!                     └─ storage ─┬─ cache: the metadata that the job has read
+//!                                 ├─ folder: the repository's files on a disk of this board ── server (for other boards)
 //!                                 ├─ rest: on another board, or on a server of restic's protocol
 //!                                 ├─ s3: in a bucket
 //!                                 └─ sftp ── ssh: on a server that people log in to
@@ -22,6 +24,8 @@
 #![deny(missing_docs)]
 
 mod append_only;
+mod blobs;
+mod cache;
 mod check;
 mod cipher;
 pub mod copy;
@@ -38,6 +42,7 @@ mod metadata;
 mod moment;
 mod open_files;
 mod packs;
+mod parallel;
 pub mod place;
 mod problems;
 mod progress;
@@ -57,6 +62,7 @@ mod source;
 mod ssh;
 mod storage;
 mod target;
+mod trees;
 mod tries;
 mod unfinished;
 mod watch;

@@ -6,8 +6,9 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use rustic_core::jiff::Timestamp;
 use rustic_core::repofile::{Metadata, Node, NodeType};
 use rustix::fs::{
-    AtFlags, CWD, FileType, Gid, Mode, Timespec, Timestamps, Uid, XattrFlags, chownat, lgetxattr, llistxattr,
-    llistxattr_query, lremovexattr, lsetxattr, mknodat, syncfs, utimensat,
+    AtFlags, CWD, FileType, Gid, Mode, Timespec, Timestamps, Uid, XattrFlags, chownat, fchmod, fchown,
+    flistxattr, futimens, lgetxattr, llistxattr, llistxattr_query, lremovexattr, lsetxattr, mknodat, syncfs,
+    utimensat,
 };
 use serde_json::{Value, json};
 use std::fs::File;
@@ -111,12 +112,7 @@ pub(crate) fn create_special(place: &Path, kind: &NodeType) -> Result<()> {
 pub(crate) fn set(target: &Target, meta: &Metadata, is_link: bool, problems: &Problems) -> Result<()> {
     let place = target.path.as_path();
     remove_other_attributes(place, meta);
-    // -1 is no id, and rustix panics on it.
-    let valid = |id: Option<u32>| id.filter(|id| *id != u32::MAX);
-    let (owner, group) = (
-        valid(meta.uid).map(Uid::from_raw),
-        valid(meta.gid).map(Gid::from_raw),
-    );
+    let (owner, group) = owners(meta);
     chownat(CWD, place, owner, group, AtFlags::SYMLINK_NOFOLLOW)?;
     if let Some(mode) = meta.mode.filter(|_| !is_link) {
         // After the owner: a change of that takes bits away.
@@ -132,14 +128,44 @@ pub(crate) fn set(target: &Target, meta: &Metadata, is_link: bool, problems: &Pr
             ));
         }
     }
-    if let Some(modified) = meta.mtime {
-        let times = Timestamps {
-            last_access: timespec(meta.atime.unwrap_or(modified)),
-            last_modification: timespec(modified),
-        };
+    if let Some(times) = timestamps(meta) {
         utimensat(CWD, place, &times, AtFlags::SYMLINK_NOFOLLOW)?;
     }
     Ok(())
+}
+
+/// The same for a file or folder that is open. Unless attributes are involved, this looks up no path.
+pub(crate) fn set_open(file: &File, target: &Target, meta: &Metadata, problems: &Problems) -> Result<()> {
+    let mut names = [0_u8; 1];
+    if !meta.extended_attributes.is_empty() || flistxattr(file, &mut names[..]) != Ok(0) {
+        return set(target, meta, false, problems);
+    }
+    let (owner, group) = owners(meta);
+    fchown(file, owner, group)?;
+    if let Some(mode) = meta.mode {
+        fchmod(file, Mode::from(linux_mode(mode)))?;
+    }
+    if let Some(times) = timestamps(meta) {
+        futimens(file, &times)?;
+    }
+    Ok(())
+}
+
+fn owners(meta: &Metadata) -> (Option<Uid>, Option<Gid>) {
+    // -1 is no id, and rustix panics on it.
+    let valid = |id: Option<u32>| id.filter(|id| *id != u32::MAX);
+    (
+        valid(meta.uid).map(Uid::from_raw),
+        valid(meta.gid).map(Gid::from_raw),
+    )
+}
+
+fn timestamps(meta: &Metadata) -> Option<Timestamps> {
+    let modified = meta.mtime?;
+    Some(Timestamps {
+        last_access: timespec(meta.atime.unwrap_or(modified)),
+        last_modification: timespec(modified),
+    })
 }
 
 /// Removes attributes that the file is not to have. The kernel may have set some by itself, such as SELinux's, and keeps those.

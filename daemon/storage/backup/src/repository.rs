@@ -35,6 +35,7 @@ pub struct Opened {
 impl Opened {
     fn new(repository: Repository<OpenStatus>, (storage, report): Prepared) -> Result<Self, Error> {
         let cipher = Cipher::new(&repository.key())?;
+        storage.cache.unlock(&cipher);
         // In a repository that restic made, rustic would write packs of 32 MiB and more: too large for a board's memory and for a slow line.
         let config = ConfigFile {
             datapack_size: Some(PACK_SIZE),
@@ -106,6 +107,7 @@ pub(crate) fn open_prepared((storage, report): Prepared, key: &str) -> Result<Op
     if storage.list(Kind::Config)?.is_empty() {
         return Err(Error::NoRepository(place));
     }
+    storage.overlay.lock().has_config = true;
     match unopened(&storage, &report)?.open(&Credentials::password(key)) {
         Ok(repository) => Opened::new(repository, (storage, report)),
         Err(error) if error.is_incorrect_password() => Err(Error::WrongKey(place)),
@@ -144,7 +146,7 @@ pub(crate) fn prepare_files(files: Box<dyn Files>, name: &str, report: Report) -
 
 fn unopened(storage: &Arc<Storage>, report: &Report) -> Result<Repository<()>, Error> {
     let backends = RepositoryBackends::new(storage.clone(), None);
-    // A cache would wear the board's card.
+    // rustic's cache is on disk, and would wear the board's card.
     let options = RepositoryOptions::default().no_cache(true);
     Repository::new_with_progress(&options, &backends, report.clone()).map_err(|error| storage.failed(&error))
 }

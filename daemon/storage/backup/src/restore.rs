@@ -1,4 +1,4 @@
-//! Writing what a snapshot has into a folder: [`walk`] lists its entries, [`steps`] what is to be done, some threads read the blobs ahead,
+//! Writing what a snapshot has into a folder: [`walk`] lists its entries, [`steps`] what is to be done, [`fetch`] reads the blobs ahead,
 //! and [`writer`] takes the steps in order.
 //!
 //! A staged restore writes beside a folder that programs still use. [`measure`] adds up its room, [`stager`] reuses the files that are
@@ -7,6 +7,7 @@
 //! `rustic_core` has a restore of its own. It reads 20 files of the repository at a time, more than small boards have memory for, ends
 //! the process if one can't be read, and only logs owners and attributes that can't be set.
 
+mod fetch;
 mod local;
 mod manifest;
 mod measure;
@@ -21,32 +22,30 @@ pub use manifest::StagingState;
 pub(crate) use measure::Disk;
 pub use measure::{Measured, Shortage};
 
-use crate::empty_tree::{self, EMPTY_TREE};
+use crate::blobs::Blobs;
+use crate::cipher::Cipher;
+use crate::empty_tree;
 use crate::error::{Error, explain};
 use crate::kind::Kind;
 use crate::lock::Lock;
 use crate::progress::{Counter, Report};
 use crate::repository::Opened;
 use crate::storage::Storage;
-use bytes::Bytes;
+use fetch::Batch;
 use fsutil::space::Space;
 use manifest::Manifest;
-use pariter::IteratorExt as _;
-use rustic_core::repofile::{BlobType, Node, NodeType, SnapshotFile};
-use rustic_core::{DataId, IndexedFullStatus, Repository, RusticProgress as _, RusticResult};
+use rustic_core::repofile::{Node, NodeType, SnapshotFile};
+use rustic_core::{IndexedFullStatus, Repository, RusticProgress as _, RusticResult};
 use serde::{Deserialize, Serialize};
 use stager::Stager;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use steps::{Blob, Step, Steps};
+use std::sync::mpsc::sync_channel;
+use steps::Steps;
 use walk::Walk;
 use writer::{Writer, writing};
 
-/// The threads that read and decrypt blobs. They are more than the job's processors, as each also waits for the repository.
-const READERS: usize = 4;
-/// The blobs that are read ahead of the writer, across files. One has 1.5 MB on average, and 8 MiB at most.
-const READ_AHEAD: usize = 8;
 /// Entries of a folder that are listed.
 const MAX_LISTED: usize = 1000;
 
@@ -54,6 +53,7 @@ const MAX_LISTED: usize = 1000;
 pub struct Content {
     repository: Repository<IndexedFullStatus>,
     storage: Arc<Storage>,
+    cipher: Cipher,
     snapshot: SnapshotFile,
     _lock: Lock,
 }
@@ -147,6 +147,7 @@ impl Opened {
         Ok(Content {
             repository: self.checked(self.reopen()?.to_indexed())?,
             storage: self.storage,
+            cipher: self.cipher,
             snapshot,
             _lock: lock,
         })
@@ -183,9 +184,15 @@ impl Content {
                 "{path} is not a regular file: put it back into its volume (bramble files put-back)"
             )));
         }
-        self.repository
-            .dump(&node, out)
-            .map_err(|error| self.storage.failed(&error))
+        fetch::parts(self.blobs(), node.content.into_iter().flatten(), |_, part| {
+            let part = part.ok_or_else(|| {
+                Error::Failed(format!(
+                    "the backup of {path} is damaged: run bramble backup check"
+                ))
+            })?;
+            out.write_all(part)
+                .map_err(|error| writing(Path::new(path), &error))
+        })
     }
 
     /// The `Kind` of a path. Of a folder also the first `Entries`, with `Name`, `Kind` and `Size`, and the number of the others as `More`.
@@ -265,36 +272,38 @@ impl Content {
         // A file system that only the volume has may have been full when it was saved.
         let shared = Space::of(folder).filter(|_| !alone);
         let mut writer = Writer::new(folder, shared.map_or(0, |space| space.reserve()), counter)?;
-        let (repository, storage) = (&self.repository, &*self.storage);
+        let (sender, batches) = sync_channel::<Batch>(0);
         let mut written = Staged::default();
-        std::thread::scope(|scope| {
-            let read = move |step: Result<Step, Error>| {
-                let step = step?;
-                let data = read_part(repository, storage, &step)?;
-                Ok::<_, Error>((step, data))
-            };
-            let mut steps = steps.parallel_map_scoped_custom(
-                scope,
-                |map| map.threads(READERS).buffer_size(READ_AHEAD),
-                read,
-            );
-            steps.try_for_each(|read| {
-                let (step, data) = read?;
-                match &data {
-                    Some((data, Origin::Board)) => written.unchanged += data.len() as u64,
-                    Some((data, Origin::Repository)) => written.fetched += data.len() as u64,
-                    None => {}
+        // This thread parses trees and stages folders meanwhile.
+        let write = || {
+            for batch in batches {
+                written.fetched += batch.fetched;
+                written.unchanged += batch.unchanged;
+                for (step, data) in batch.steps {
+                    writer.take(step, data)?;
                 }
-                writer.take(step, data.map(|(data, _)| data))
-            })
+            }
+            Ok::<_, Error>(())
+        };
+        let stopped = || writing(folder, &"the writing thread has stopped");
+        std::thread::scope(|scope| {
+            let thread = scope.spawn(write);
+            let read = fetch::steps(self.blobs(), steps, |batch| {
+                sender.send(batch).map_err(|_| stopped())
+            });
+            drop(sender);
+            thread.join().map_err(|_| stopped())?.and(read)
         })?;
         written.restored = writer.finish()?;
         Ok(written)
     }
 
-    /// A part of a file, or `None` if it is lost.
-    fn blob(&self, id: DataId) -> Result<Option<Bytes>, Error> {
-        read_blob(&self.repository, &self.storage, id)
+    fn blobs(&self) -> Blobs<'_> {
+        Blobs {
+            repository: &self.repository,
+            storage: &self.storage,
+            cipher: &self.cipher,
+        }
     }
 
     /// The entries of a folder, or `None` if they are lost.
@@ -302,49 +311,6 @@ impl Content {
         let Some(tree) = folder.subtree.filter(|tree| **tree != empty_tree::id()) else {
             return Ok(Some(Vec::new()));
         };
-        match self.repository.get_tree(&tree) {
-            Ok(tree) => Ok(Some(tree.nodes)),
-            Err(_) => self.storage.tolerate().map(|()| None),
-        }
-    }
-}
-
-/// Where a blob was read.
-enum Origin {
-    Board,
-    Repository,
-}
-
-/// The content of a step, or `None` if it has none or that is lost.
-fn read_part(
-    repository: &Repository<IndexedFullStatus>,
-    storage: &Storage,
-    step: &Step,
-) -> Result<Option<(Bytes, Origin)>, Error> {
-    let Step::Part { blob: Some(blob), .. } = step else {
-        return Ok(None);
-    };
-    let id = match blob {
-        Blob::Remote(id) => *id,
-        Blob::Nearby(extent, files) => match files.iter().find_map(|file| extent.read(file)) {
-            Some(data) => return Ok(Some((data.into(), Origin::Board))),
-            None => extent.id,
-        },
-    };
-    Ok(read_blob(repository, storage, id)?.map(|data| (data, Origin::Repository)))
-}
-
-/// A part of a file, or `None` if it is lost.
-fn read_blob(
-    repository: &Repository<IndexedFullStatus>,
-    storage: &Storage,
-    id: DataId,
-) -> Result<Option<Bytes>, Error> {
-    if *id == empty_tree::id() {
-        return Ok(Some(Bytes::from_static(EMPTY_TREE)));
-    }
-    match repository.cat_blob(BlobType::Data, &id.to_hex()) {
-        Ok(data) => Ok(Some(data)),
-        Err(_) => storage.tolerate().map(|()| None),
+        Ok(self.blobs().tree(tree)?.map(|tree| tree.nodes))
     }
 }

@@ -73,12 +73,8 @@ impl Opened {
 
     /// The snapshots, and the files that can't be read as snapshots.
     pub(crate) fn snapshot_files(&self) -> Result<(Vec<SnapshotFile>, Listing), Error> {
-        if let Ok(all) = self.repository.get_all_snapshots() {
-            return Ok((all, Vec::new()));
-        }
-        self.storage.tolerate()?;
         let (mut files, mut failed) = (Vec::new(), BTreeSet::new());
-        for (id, _) in self.storage.list(Kind::Snapshot)? {
+        for (id, _) in self.storage.list_and_prefetch(Kind::Snapshot)? {
             match self.snapshot_file(id) {
                 Ok(file) => files.push(file),
                 Err(_) => {
@@ -86,6 +82,9 @@ impl Opened {
                     failed.insert(id);
                 }
             }
+        }
+        if failed.is_empty() {
+            return Ok((files, Vec::new()));
         }
         // Another board may have removed one meanwhile.
         let mut unreadable = self.storage.list(Kind::Snapshot)?;

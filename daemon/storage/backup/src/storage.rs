@@ -1,5 +1,6 @@
 //! A repository's files, for this crate and for `rustic_core`.
 
+use crate::cache::Cache;
 use crate::cipher::id_of;
 use crate::error::{Error, explain};
 use crate::folder::Folder;
@@ -65,6 +66,8 @@ pub(crate) fn is_damage(error: &io::Error) -> bool {
 /// What `rustic_core` sees in place of the real files, where it has no option for what is needed. None of this is written.
 #[derive(Default)]
 pub(crate) struct Overlay {
+    /// The file `config` is listed without a request: each new handle asks for it.
+    pub has_config: bool,
     /// Replaces the file `config`.
     pub config: Option<Bytes>,
     /// Index files that can't be read.
@@ -78,6 +81,7 @@ pub(crate) struct Overlay {
 /// The files of a named repository.
 pub(crate) struct Storage {
     pub files: Box<dyn Files>,
+    pub cache: Cache,
     pub name: String,
     pub lease: Lease,
     pub overlay: Mutex<Overlay>,
@@ -89,6 +93,7 @@ impl Storage {
     pub fn new(files: Box<dyn Files>, name: &str) -> Self {
         Self {
             files,
+            cache: Cache::default(),
             name: name.to_owned(),
             lease: Lease::default(),
             overlay: Mutex::default(),
@@ -142,6 +147,13 @@ impl Storage {
         })
     }
 
+    /// Lists the snapshot files or the index files for a caller that reads all of them.
+    pub fn list_and_prefetch(&self, kind: Kind) -> std::result::Result<Listing, Error> {
+        let listed = self.list(kind)?;
+        self.cache.prefetch(&*self.files, kind, &listed);
+        Ok(listed)
+    }
+
     /// Writes a file under the hash of its content.
     pub fn add(&self, kind: Kind, content: Vec<u8>) -> std::result::Result<Id, Error> {
         let id = id_of(&content);
@@ -152,6 +164,7 @@ impl Storage {
 
     /// Removes a file, unless it is gone already.
     pub fn discard(&self, kind: Kind, id: &Id) -> std::result::Result<(), Error> {
+        self.cache.forget(id);
         match self.leased(|files| files.remove(kind, id)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 Err(self.error(format!("removing a file failed: {error}")))
@@ -181,8 +194,12 @@ impl ReadBackend for Storage {
     }
 
     fn list_with_size(&self, kind: FileType) -> RusticResult<Vec<(Id, u32)>> {
+        if kind == FileType::Config && self.overlay.lock().has_config {
+            return Ok(vec![(Id::default(), 0)]);
+        }
         let mut files = self.checked("listing files", self.files.list(kind.into()))?;
         if kind == FileType::Index {
+            self.cache.prefetch(&*self.files, Kind::Index, &files);
             let overlay = self.overlay.lock();
             files.retain(|(id, _)| !overlay.hidden_indexes.contains(id));
             files.extend(overlay.extra_index.iter().map(|(id, _)| (*id, 0)));
@@ -202,24 +219,29 @@ impl ReadBackend for Storage {
             ) if extra == id => Some(content.clone()),
             _ => None,
         };
-        replaced.map_or_else(
-            || self.checked("reading", self.files.read(kind.into(), id, None)),
-            Ok,
-        )
+        let content = match replaced {
+            Some(content) => content,
+            None => self.checked("reading", self.cache.file(&*self.files, kind.into(), id))?,
+        };
+        if kind == FileType::Index {
+            self.cache.note_index(id, &content);
+        }
+        Ok(content)
     }
 
     fn read_partial(
         &self,
         kind: FileType,
         id: &Id,
-        _: bool,
+        is_tree: bool,
         offset: u32,
         length: u32,
     ) -> RusticResult<Bytes> {
-        self.checked(
-            "reading",
-            self.files.read(kind.into(), id, Some((offset, length))),
-        )
+        let read = match kind == FileType::Pack && is_tree {
+            true => self.cache.tree(&*self.files, id, offset, length),
+            false => self.files.read(kind.into(), id, Some((offset, length))),
+        };
+        self.checked("reading", read)
     }
 
     fn warmup_path(&self, _: FileType, id: &Id) -> String {
@@ -241,6 +263,7 @@ impl WriteBackend for Storage {
     }
 
     fn remove(&self, kind: FileType, id: &Id, _: bool) -> RusticResult<()> {
+        self.cache.forget(id);
         let removed = self.leased(|files| files.remove(kind.into(), id));
         self.checked("removing a file", removed)
     }

@@ -4,6 +4,7 @@ mod cheap_key;
 mod damage;
 mod locks;
 mod moments;
+mod reads;
 mod sftp;
 mod staging;
 

@@ -8,7 +8,7 @@ use super::manifest::RECORD_SIZE;
 use super::steps::Step;
 use super::walk::{Entry, SavedFile, Walk};
 use super::writer::{HOLE, MAX_LOST};
-use super::{Content, StagedRestore};
+use super::{Content, StagedRestore, fetch};
 use crate::error::Error;
 use crate::problems::Problems;
 use crate::repository::Opened;
@@ -17,9 +17,12 @@ use fsutil::root::Root;
 use fsutil::space::Space;
 use rustic_core::DataId;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+
+/// The files whose blobs are read together.
+const MAX_PENDING: usize = 4096;
 
 /// What stands in the way of some restores.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -142,8 +145,8 @@ struct Tally<'a> {
     block: u64,
     /// True if blobs that may have holes are read.
     is_exact: bool,
-    /// The last blob that was read, with its bytes outside of holes. A long hole is one blob many times over.
-    last_read: Option<(DataId, u64)>,
+    /// The files to be written that are not counted yet, with the bytes of their drafts.
+    pending: Vec<(Vec<Extent>, u64)>,
     need: Need,
     lost: Problems,
 }
@@ -163,7 +166,7 @@ impl Tally<'_> {
             live: restore.live_root(),
             block,
             is_exact,
-            last_read: None,
+            pending: Vec::new(),
             need: Need::default(),
             lost: Problems::up_to(MAX_LOST),
         };
@@ -177,6 +180,7 @@ impl Tally<'_> {
                 Entry::Other(_) => {}
             }
         }
+        tally.count_pending()?;
         Ok((tally.need, tally.lost.lines()))
     }
 
@@ -200,37 +204,62 @@ impl Tally<'_> {
             self.need.add(record, record);
             return Ok(());
         }
-        let (mut need, mut previous) = (Need::default(), None);
-        for extent in &extents {
-            let is_repeated = previous.replace(extent.id) == Some(extent.id);
-            let least = if is_repeated {
-                0
-            } else {
-                extent.stored.min(extent.length)
-            };
-            let may_have_holes = (extent.length - least) as usize >= HOLE;
-            let most = match self.is_exact && may_have_holes {
-                true => self.outside_of_holes(extent)?,
-                false => extent.length.into(),
-            };
-            need.add(least.into(), most);
+        // Only files of several blobs get a draft.
+        let draft = (extents.len() > 1).then(|| self.restore.draft(&file.path));
+        let draft = draft.and_then(|draft| draft.symlink_metadata().ok());
+        self.pending
+            .push((extents, draft.map_or(0, |draft| draft.blocks() * 512)));
+        match self.is_exact && self.pending.len() < MAX_PENDING {
+            true => Ok(()),
+            false => self.count_pending(),
         }
-        let draft = self.restore.draft(&file.path).symlink_metadata();
-        let written = draft.map_or(0, |draft| draft.blocks() * 512);
-        let rest = |bytes: u64| bytes.next_multiple_of(self.block).saturating_sub(written);
-        let (least, most) = (rest(need.least), rest(need.most));
-        self.need.add(least, most);
+    }
+
+    fn count_pending(&mut self) -> Result<(), Error> {
+        let exact = match self.is_exact {
+            true => self.outside_of_holes()?,
+            false => HashMap::new(),
+        };
+        let block = self.block;
+        for (extents, written) in self.pending.drain(..) {
+            let mut need = Need::default();
+            for (extent, least) in lower_bounds(&extents) {
+                let most = exact.get(&extent.id).copied();
+                need.add(least.into(), most.unwrap_or(u64::from(extent.length)));
+            }
+            let rest = |bytes: u64| bytes.next_multiple_of(block).saturating_sub(written);
+            self.need.add(rest(need.least), rest(need.most));
+        }
         Ok(())
     }
 
-    fn outside_of_holes(&mut self, extent: &Extent) -> Result<u64, Error> {
-        if let Some((_, bytes)) = self.last_read.filter(|(id, _)| *id == extent.id) {
-            return Ok(bytes);
-        }
-        let data = self.content.blob(extent.id)?.unwrap_or_default();
-        let blocks = data.chunks(HOLE).filter(|block| *block != [0; HOLE]);
-        let bytes = blocks.map(|block| block.len() as u64).sum();
-        self.last_read = Some((extent.id, bytes));
+    /// Reads the pending blobs that may have holes, and returns their other bytes.
+    fn outside_of_holes(&self) -> Result<HashMap<DataId, u64>, Error> {
+        let (mut seen, mut bytes) = (HashSet::new(), HashMap::new());
+        let ids = self
+            .pending
+            .iter()
+            .flat_map(|(extents, _)| lower_bounds(extents))
+            .filter(|(extent, least)| (extent.length - least) as usize >= HOLE)
+            .map(|(extent, _)| extent.id)
+            .filter(|id| seen.insert(*id));
+        fetch::parts(self.content.blobs(), ids, |id, data| {
+            let data = data.cloned().unwrap_or_default();
+            let blocks = data.chunks(HOLE).filter(|block| *block != [0; HOLE]);
+            bytes.insert(id, blocks.map(|block| block.len() as u64).sum::<u64>());
+            Ok(())
+        })?;
         Ok(bytes)
     }
+}
+
+/// A file's extents, each with the least room that it takes. A long hole is one blob many times over.
+fn lower_bounds(extents: &[Extent]) -> impl Iterator<Item = (&Extent, u32)> {
+    let mut previous = None;
+    extents.iter().map(
+        move |extent| match previous.replace(extent.id) == Some(extent.id) {
+            true => (extent, 0),
+            false => (extent, extent.stored.min(extent.length)),
+        },
+    )
 }

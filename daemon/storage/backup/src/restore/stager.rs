@@ -50,6 +50,8 @@ pub(super) struct Stager<'a> {
     manifest: Manifest,
     /// True if the pass only visits files that have changed since a complete pass.
     is_update: bool,
+    /// The top of the folders that this pass has created last. Nothing below it is left from an earlier attempt.
+    created: Option<PathBuf>,
     /// Kept files that may have several names, by their first names. Each new name changes the stamp, so these are recorded last.
     groups: HashMap<PathBuf, (Stamp, Vec<PathBuf>)>,
     /// The inodes of those files.
@@ -81,6 +83,7 @@ impl<'a> Stager<'a> {
             live,
             manifest,
             is_update: staged.is_some(),
+            created: None,
             groups: HashMap::new(),
             grouped: HashSet::new(),
             staged: staged.unwrap_or_default(),
@@ -143,12 +146,19 @@ impl<'a> Stager<'a> {
         remove(&Target::of(&self.root, path)?.path)
     }
 
-    fn enter(&self, path: &Path, children: &[Node]) -> io::Result<()> {
+    fn is_in_new_folder(&self, path: &Path) -> bool {
+        self.created.as_ref().is_some_and(|top| path.starts_with(top))
+    }
+
+    fn enter(&mut self, path: &Path, children: &[Node]) -> io::Result<()> {
         let target = Target::of(&self.root, path)?;
-        if target.path.symlink_metadata().is_ok_and(|facts| facts.is_dir()) {
-            return self.remove_strangers(path, children);
+        if !self.is_in_new_folder(path) {
+            if target.path.symlink_metadata().is_ok_and(|facts| facts.is_dir()) {
+                return self.remove_strangers(path, children);
+            }
+            remove(&target.path)?;
+            self.created = Some(path.to_owned());
         }
-        remove(&target.path)?;
         fs::create_dir(&target.path)
     }
 
@@ -173,9 +183,8 @@ impl<'a> Stager<'a> {
     }
 
     fn file(&mut self, file: SavedFile) -> io::Result<Todo> {
-        let target = Target::of(&self.root, &file.path)?;
         let Some(extents) = self.content.extents(&file) else {
-            remove(&target.path)?;
+            self.clear(&file.path)?;
             let name = file.path.display().to_string();
             return Ok(Todo::Step(Step::Lost {
                 path: file.path,
@@ -184,6 +193,10 @@ impl<'a> Stager<'a> {
         };
         let live = local::counterpart(self.live.as_ref(), &file.path);
         let live_id = live.as_ref().and_then(|live| identity(&live.path));
+        if live_id.is_none() && self.is_in_new_folder(&file.path) {
+            return Ok(Todo::Write(self.parts(file, &extents, &Arc::default())));
+        }
+        let target = Target::of(&self.root, &file.path)?;
         let was_shared = live_id.is_some() && identity(&target.path) == live_id;
         if self.keep(&file, &extents, &target, was_shared)? {
             return Ok(Todo::Nothing);

@@ -41,6 +41,15 @@ pub(super) enum Blob {
     Nearby(Extent, Arc<[File]>),
 }
 
+impl Blob {
+    pub fn id(&self) -> DataId {
+        match self {
+            Self::Remote(id) => *id,
+            Self::Nearby(extent, _) => extent.id,
+        }
+    }
+}
+
 /// The place of a file until it is complete.
 pub(super) struct Draft {
     pub path: PathBuf,

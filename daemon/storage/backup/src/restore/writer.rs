@@ -13,6 +13,7 @@ use fsutil::space::Space;
 use fsutil::writeback::Writeback;
 use rustic_core::RusticProgress as _;
 use rustic_core::repofile::Metadata;
+use rustix::fs::{Mode, OFlags};
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
@@ -43,6 +44,7 @@ struct OpenFile {
     draft: Option<PathBuf>,
     file: File,
     length: u64,
+    has_holes: bool,
     /// False if a part is lost.
     is_whole: bool,
 }
@@ -68,7 +70,7 @@ impl<'a> Writer<'a> {
             Step::Enter(path) => {
                 fs::create_dir(&self.target(&path)?.path).map_err(|error| writing(&path, &error))
             }
-            Step::Leave(path, meta) => set(&self.target(&path)?, &meta, false, &self.problems),
+            Step::Leave(path, meta) => self.leave(&self.target(&path)?, &meta),
             Step::Lost { name, .. } => {
                 self.lost.note(name);
                 Ok(())
@@ -77,7 +79,8 @@ impl<'a> Writer<'a> {
                 let target = self.target(&path)?;
                 metadata::create_special(&target.path, &node.node_type)
                     .map_err(|error| writing(&path, &error))?;
-                set(&target, &node.meta, node.is_symlink(), &self.problems)
+                metadata::set(&target, &node.meta, node.is_symlink(), &self.problems)
+                    .map_err(|error| setting(&target, &error))
             }
             Step::Link { path, first } => self.link(&path, &first),
             Step::Part {
@@ -114,6 +117,14 @@ impl<'a> Writer<'a> {
         Target::of(&self.root, path).map_err(|error| writing(path, &error))
     }
 
+    fn leave(&self, target: &Target, meta: &Metadata) -> Result<(), Error> {
+        let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let folder = rustix::fs::open(&target.path, flags, Mode::empty())
+            .map_err(|error| writing(&target.name, &error))?;
+        metadata::set_open(&File::from(folder), target, meta, &self.problems)
+            .map_err(|error| setting(target, &error))
+    }
+
     fn link(&self, path: &Path, first: &Path) -> Result<(), Error> {
         match fs::hard_link(&self.target(first)?.path, &self.target(path)?.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -141,6 +152,7 @@ impl<'a> Writer<'a> {
             target,
             draft: draft.map(|draft| draft.path),
             length,
+            has_holes: false,
             is_whole: true,
         })
     }
@@ -155,6 +167,7 @@ impl<'a> Writer<'a> {
             open.file
                 .write_all_at(&data[at..at + length], open.length + at as u64)?;
             self.writeback.wrote(length as u64);
+            open.has_holes |= at + length < data.len();
             at += length + HOLE;
         }
         open.length += data.len() as u64;
@@ -169,11 +182,14 @@ impl<'a> Writer<'a> {
             return fs::remove_file(open.draft.as_ref().unwrap_or(&open.target.path)).map_err(failed);
         }
         // The end may be a hole.
-        open.file.set_len(open.length).map_err(failed)?;
+        if open.has_holes {
+            open.file.set_len(open.length).map_err(failed)?;
+        }
         if let Some(draft) = &open.draft {
             fs::rename(draft, &open.target.path).map_err(failed)?;
         }
-        set(&open.target, meta, false, &self.problems)
+        metadata::set_open(&open.file, &open.target, meta, &self.problems)
+            .map_err(|error| setting(&open.target, &error))
     }
 }
 
@@ -181,14 +197,11 @@ pub(super) fn writing(place: &Path, error: &dyn std::fmt::Display) -> Error {
     Error::Failed(format!("writing {}: {error}", place.display()))
 }
 
-fn set(target: &Target, meta: &Metadata, is_link: bool, problems: &Problems) -> Result<(), Error> {
-    let set = metadata::set(target, meta, is_link, problems);
-    set.map_err(|error| {
-        Error::Failed(format!(
-            "setting owner, mode and times of {}: {error}",
-            target.name.display()
-        ))
-    })
+fn setting(target: &Target, error: &io::Error) -> Error {
+    Error::Failed(format!(
+        "setting owner, mode and times of {}: {error}",
+        target.name.display()
+    ))
 }
 
 /// The room on a disk. A snapshot doesn't say how much of it its files take: they may have holes.
