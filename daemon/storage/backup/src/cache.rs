@@ -11,7 +11,7 @@ pub(crate) use tree_packs::SMALL_PACK;
 
 use crate::cipher::{Cipher, id_of};
 use crate::kind::Kind;
-use crate::parallel::{self, SMALL_READS};
+use crate::parallel::{self, SMALL_REQUESTS};
 use crate::storage::{Files, is_damage};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -91,9 +91,11 @@ impl Cache {
             bytes <= FILE_BYTES
         });
         // The file's reader meets the error again, and reports it.
-        let _ = parallel::map(wanted, SMALL_READS, |(id, _)| match self.file(files, kind, &id) {
-            Err(error) if !is_damage(&error) => Err(error),
-            _ => Ok(()),
+        let _ = parallel::map(wanted, SMALL_REQUESTS, |(id, _)| {
+            match self.file(files, kind, &id) {
+                Err(error) if !is_damage(&error) => Err(error),
+                _ => Ok(()),
+            }
         });
     }
 

@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::folder::layout;
 use crate::kind::Kind;
 use crate::lock::{Mode, SHORT_WAIT};
-use crate::parallel::{self, SMALL_READS};
+use crate::parallel::{self, SMALL_REQUESTS};
 use crate::problems::Problems;
 use crate::repository::Opened;
 use crate::snapshots::in_order;
@@ -160,7 +160,7 @@ impl Opened {
         counter.set_length(checked.read);
         let due = indexed.into_iter().map(|(id, (size, _))| (id, size));
         let (small, large): (Listing, Listing) = due.partition(|(_, size)| *size <= SMALL_PACK);
-        for (packs, threads) in [(small, SMALL_READS), (large, LARGE_READS)] {
+        for (packs, threads) in [(small, SMALL_REQUESTS), (large, LARGE_READS)] {
             let faults = parallel::map(packs, threads, |(id, size)| {
                 let fault = self.verify(Kind::Pack, &id, stored.get(&id).copied().unwrap_or(size))?;
                 counter.inc(size.into());

@@ -4,7 +4,7 @@ use crate::cache::PackSummary;
 use crate::cipher::id_of;
 use crate::error::Error;
 use crate::kind::Kind;
-use crate::parallel::{self, SMALL_READS};
+use crate::parallel::{self, SMALL_REQUESTS};
 use crate::repository::Opened;
 use crate::storage::Listing;
 use rustic_core::repofile::{IndexFile, IndexPack};
@@ -54,7 +54,7 @@ impl Opened {
         let known: BTreeSet<Id> = known.into_iter().map(|pack| pack.id).collect();
         let mut unknown = self.storage.list(Kind::Pack)?;
         unknown.retain(|(id, _)| !known.contains(id));
-        let packs = parallel::map(unknown, SMALL_READS, |(id, size)| {
+        let packs = parallel::map(unknown, SMALL_REQUESTS, |(id, size)| {
             match self.read_header(id, size) {
                 None if !self.storage.is_reachable() => Err(self
                     .storage

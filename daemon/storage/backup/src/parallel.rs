@@ -3,7 +3,7 @@
 use pariter::IteratorExt as _;
 
 /// Concurrent requests for small files.
-pub(crate) const SMALL_READS: usize = 8;
+pub(crate) const SMALL_REQUESTS: usize = 8;
 
 /// Maps items on up to so many threads, keeping their order. Stops at the first error.
 pub(crate) fn map<I: Send, O: Send, E: Send>(

@@ -4,13 +4,14 @@ use crate::cipher::id_of;
 use crate::error::Error;
 use crate::kind::Kind;
 use crate::lock::{Mode, SHORT_WAIT};
+use crate::parallel::{self, SMALL_REQUESTS};
 use crate::repository::Opened;
 use crate::retention::Retention;
 use crate::snapshots::{DAMAGED, in_order, is_own};
 use model::Snapshot;
 use rustic_core::jiff::{Span, Timestamp};
 use rustic_core::repofile::{BlobType, SnapshotFile};
-use rustic_core::{LimitOption, PruneOptions};
+use rustic_core::{Id, LimitOption, PruneOptions};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
@@ -18,6 +19,23 @@ use std::io::ErrorKind;
 /// Bounds of the days for which unused packs stay, so that an interrupted backup resumes with what it has uploaded. Between them it is the
 /// days that are kept: packs of those are mostly in use anyway.
 const KEEP_PACK_DAYS: (u8, u8) = (2, 14);
+
+/// A prune merges index files of up to about this size. Each backup that adds data leaves one, and every job reads them all.
+const SMALL_INDEX: u32 = 256 << 10;
+/// More small index files call for a prune. That also frees what earlier prunes have left, such as packs that were too young.
+const MAX_SMALL_INDEXES: usize = 12;
+
+/// True if an old snapshot has a tree that no remaining snapshot has.
+fn frees_trees(snapshots: &[SnapshotFile], old: &BTreeSet<String>) -> bool {
+    let is_old = |file: &SnapshotFile| old.contains(file.id.to_hex().as_str());
+    let kept = BTreeSet::from_iter(
+        snapshots
+            .iter()
+            .filter(|file| !is_old(file))
+            .map(|file| file.tree),
+    );
+    snapshots.iter().any(|file| !kept.contains(&file.tree))
+}
 
 /// The outcome of removing old snapshots.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,23 +108,38 @@ impl Opened {
         };
         self.storage.remove_released_locks();
         self.complete_index()?;
-        let mut damaged = self.own_snapshots()?;
-        damaged.retain(|snapshot| snapshot.tags.contains(DAMAGED));
-        self.settle_losses(damaged)?;
-        let old = choose(&in_order(self.own_snapshots()?.iter()));
-        for id in old.iter().filter_map(|id| id.parse().ok()) {
-            self.storage.discard(Kind::Snapshot, &id)?;
+        let mut own = self.own_snapshots()?;
+        let damaged = Vec::from_iter(own.extract_if(.., |snapshot| snapshot.tags.contains(DAMAGED)));
+        let has_damage = !damaged.is_empty();
+        if has_damage {
+            self.settle_losses(damaged)?;
+            own = self.own_snapshots()?;
         }
-        // Useful even if no snapshot is old: a full disk gets no new snapshots, so none would ever become old.
-        let has_collision = self.empty_tree_types()?.contains(&BlobType::Data);
-        self.prune(days)?;
-        if has_collision {
-            self.store_empty_tree_twice()?;
+        let old = choose(&in_order(own.iter()));
+        let ids: Vec<Id> = old.iter().filter_map(|id| id.parse().ok()).collect();
+        parallel::map(ids, SMALL_REQUESTS, |id| {
+            self.storage.discard(Kind::Snapshot, &id)
+        })?;
+        // A prune walks all trees, so it needs a reason. A full disk gets no new snapshots, so none would ever become old.
+        let is_full = self.is_full();
+        if is_full || has_damage || frees_trees(&own, &old) || self.index_needs_pruning()? {
+            let has_collision = self.empty_tree_types()?.contains(&BlobType::Data);
+            self.prune(days, is_full)?;
+            if has_collision {
+                self.store_empty_tree_twice()?;
+            }
         }
         Ok(Forgotten {
             removed: old.len(),
             ..Forgotten::default()
         })
+    }
+
+    /// True if marked packs await their deletion, or small index files have piled up.
+    fn index_needs_pruning(&self) -> Result<bool, Error> {
+        let files = self.storage.list(Kind::Index)?;
+        let small = files.iter().filter(|(_, size)| *size <= SMALL_INDEX).count();
+        Ok(small > MAX_SMALL_INDEXES || self.indexed_packs()?.0.iter().any(|pack| pack.is_marked))
     }
 
     fn own_snapshots(&self) -> Result<Vec<SnapshotFile>, Error> {
@@ -117,8 +150,8 @@ impl Opened {
     }
 
     /// Unused packs are marked, and deleted a day later: boards of earlier releases save without a lock.
-    fn prune(&self, days: usize) -> Result<(), Error> {
-        let days = match self.is_full() {
+    pub(crate) fn prune(&self, days: usize, is_full: bool) -> Result<(), Error> {
+        let days = match is_full {
             true => 0,
             false => u8::try_from(days)
                 .unwrap_or(u8::MAX)

@@ -363,6 +363,7 @@ fn an_interrupted_backup_resumes_with_its_uploads_after_a_prune() {
         };
         board.open_with(line).save(&board.saving()).unwrap_err();
         board.open().forget_later(1, &[]).unwrap();
+        board.open().prune(1, false).unwrap();
         assert!(board.save().added < 10_000, "{fails_at:?}");
         assert_eq!(board.restore("back"), Restored::default());
     }

@@ -4,7 +4,7 @@
 //! tree that is used earns some. If blocks are evicted unused, the credit runs out, and a miss fetches only its own blocks.
 
 use crate::kind::Kind;
-use crate::parallel::{self, SMALL_READS};
+use crate::parallel::{self, SMALL_REQUESTS};
 use crate::storage::Files;
 use parking_lot::Mutex;
 use rustic_core::Id;
@@ -98,7 +98,7 @@ impl TreePacks {
             return Ok(Some(content));
         }
         let ranges = self.state.lock().plan(pack, &wanted);
-        parallel::map(ranges, SMALL_READS, |(pack, range)| {
+        parallel::map(ranges, SMALL_REQUESTS, |(pack, range)| {
             self.fetch(files, &pack, &range)
         })?;
         Ok(cached())
@@ -193,7 +193,7 @@ impl State {
         self.small_misses += 1;
         let (mut ranges, mut left) = (vec![(*pack, 0..size)], budget - size);
         while self.small_misses > SCATTERED_AFTER
-            && ranges.len() < SMALL_READS
+            && ranges.len() < SMALL_REQUESTS
             && let Some(other) = self.unread.first_entry().filter(|other| *other.get() <= left)
         {
             let (other, size) = other.remove_entry();

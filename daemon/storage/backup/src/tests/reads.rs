@@ -2,6 +2,7 @@
 
 use super::*;
 use parking_lot::Mutex;
+use rustic_core::repofile::IndexFile;
 use std::sync::Arc;
 
 const FOLDERS: usize = 300;
@@ -92,12 +93,22 @@ fn requests_do_not_grow_with_the_folders() {
 }
 
 #[test]
-fn a_prune_that_can_free_nothing_reads_no_tree() {
+fn a_prune_walks_the_trees_only_for_a_reason() {
     let (board, _) = with_library(3);
-    assert_eq!(
-        pack_reads(&board, |opened| opened.forget_later(1, &[]).unwrap()),
-        0
-    );
+    let opened = board.open();
+    opened
+        .add_snapshot(opened.snapshot_files().unwrap().0.remove(0))
+        .unwrap();
+    let forget_copy = |opened: Opened| {
+        let id = opened.snapshots().unwrap().remove(0).id;
+        assert_eq!(opened.remove(&[id]).unwrap().removed, 1);
+    };
+    assert_eq!(pack_reads(&board, forget_copy), 0);
+    for _ in 0..20 {
+        opened.add_json(Kind::Index, &IndexFile::default()).unwrap();
+    }
+    board.open().forget_later(1, &[]).unwrap();
+    assert_eq!(board.files(Kind::Index).len(), 1);
 }
 
 #[test]
