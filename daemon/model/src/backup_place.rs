@@ -46,6 +46,18 @@ impl BackupPlace {
         }
     }
 
+    /// What the owner has to know if its server refuses to delete.
+    pub fn append_only_advice(self) -> String {
+        let (server, option) = match self {
+            Self::First => ("The server", ""),
+            Self::Second => ("The second place", " --second"),
+        };
+        format!(
+            "{server} is append-only, so old backups stay. To remove them, have its owner allow deleting for a while, and run \
+             \"bramble backup prune{option}\". Don't use \"restic forget\", which also removes backups that the cluster holds."
+        )
+    }
+
     /// Its name in a sentence.
     pub fn title(self) -> &'static str {
         match self {

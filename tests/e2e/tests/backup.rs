@@ -1,14 +1,14 @@
 //! Backups of volumes: saved by every board to a disk on one of them or to a server, read by restic, restored.
 
+use crate::backup_servers;
 use anyhow::{Context as _, Result, bail, ensure};
 use bramble_e2e::{bramble, contains, docker, insist, leader, manager_and_worker, page, until, words_with};
-use lab::{Board, Lab, SshServer, clients, run, run_with};
+use lab::{Board, Lab, SshServer, run, run_with};
 use nix::fcntl::OFlag;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs::OpenOptions;
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -259,66 +259,12 @@ fn without_its_disk(board: &Board, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Makes a bucket on the S3 server.
-const BUCKET: &str =
-    "import boto3; boto3.client('s3', endpoint_url='http://127.0.0.1:9797').create_bucket(Bucket='backups')";
-
 #[test]
 fn backups_go_to_servers() -> Result<()> {
     let lab = &Lab::up("backup-servers", 1)?;
-    lab.part("S3", || backups_go_to_an_s3_server(lab))?;
+    lab.part("S3", || backup_servers::amazons_rules_are_met(lab))?;
+    lab.part("Garage", || backup_servers::garage_takes_backups(lab))?;
     lab.part("ssh", || backups_go_to_a_server_by_ssh(lab))
-}
-
-/// An S3 server takes backups, and restic reads them there. Its keys are kept where nobody sees them.
-fn backups_go_to_an_s3_server(lab: &Lab) -> Result<()> {
-    let board = lab.board(1);
-    let python = clients::s3_server()?.join("bin/python");
-    let python = python.to_str().context("the path is not UTF-8")?;
-    let _server = board.spawn(&[python, "-m", "moto.server", "-H", "127.0.0.1", "-p", "9797"])?;
-    let address: SocketAddr = ([127, 0, 0, 1], 9797).into();
-    lab.wait_for("the S3 server's answer", bramble_e2e::TIMEOUT, || {
-        Ok(board.get(address, "/").ok())
-    })?;
-
-    let keys = [
-        "env",
-        "AWS_ACCESS_KEY_ID=lab",
-        "AWS_SECRET_ACCESS_KEY=for-nobody",
-        "AWS_DEFAULT_REGION=us-east-1",
-    ];
-    let with_keys = |words: &[&str]| board.sh(&[&keys[..], words].concat());
-    let daemon = board.daemon();
-    let daemon = daemon.to_str().context("the path is not UTF-8")?;
-    let place = "s3:http://127.0.0.1:9797/backups/home";
-    let init = [daemon, "backup", "init", place];
-    contains(&with_keys(&init).fails()?, "the server has no bucket backups")?;
-    with_keys(&[python, "-c", BUCKET]).ok()?;
-    let key = key(&with_keys(&init).ok()?)?;
-
-    with_volume(board, "db", "echo one > /data/file")?;
-    contains(&bramble(board, &["backup"]).ok()?, "cluster saved")?;
-    let file = bramble(board, &["restore", "--volume", "db", "--file", "file"]).ok()?;
-    assert_eq!(file, "one");
-    let password = format!("RESTIC_PASSWORD={key}");
-    let restic = [
-        "env",
-        &password,
-        "restic",
-        "--no-cache",
-        "--no-lock",
-        "--repo",
-        place,
-    ];
-    let listed = with_keys(&[&restic[..], &["snapshots"]].concat()).ok()?;
-    contains(&listed, "/volumes/db")?;
-    with_keys(&[&restic[..], &["check", "--read-data"]].concat()).ok()?;
-    let inspected = docker(board, "secret inspect bramble-backup")?;
-    ensure!(
-        inspected.contains(place) && !inspected.contains("for-nobody"),
-        "{inspected}"
-    );
-    Ok(())
 }
 
 /// Runs `bramble backup init` for a server by ssh, as its user does: compares the host key, and lets the cluster's key in.

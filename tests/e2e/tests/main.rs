@@ -11,6 +11,7 @@ mod backup;
 mod backup_disk;
 mod backup_moments;
 mod backup_operations;
+mod backup_servers;
 mod bad_input;
 mod board;
 mod card;

@@ -22,8 +22,6 @@ const UNPACK: &str = "import glob, sys, zipfile\n\
     package = zipfile.ZipFile(glob.glob(sys.argv[1] + '/*.whl')[0])\n\
     wanted = ('ansible_collections/community/docker/', 'ansible_collections/community/library_inventory_filtering_v1/')\n\
     package.extractall(sys.argv[1], [name for name in package.namelist() if name.startswith(wanted)])\n";
-/// An S3 server, without what it needs for Amazon's other services.
-const MOTO: &str = "moto[s3]==5.2.7\nflask==3.1.3\nflask-cors==6.0.5\n";
 
 /// Fetches the clients that the first tier of `cargo lab test` runs. Otherwise its tests would wait for each other's downloads.
 ///
@@ -33,8 +31,7 @@ pub fn fetch_for_first_tier() -> Result<()> {
     docker_releases::of_image()?;
     docker_releases::oldest()?;
     docker_releases::recorded()?;
-    debian("docker-buildx")?;
-    s3_server().map(drop)
+    debian("docker-buildx").map(drop)
 }
 
 /// A Python environment with docker-py and, in its folder `source`, docker-py's own tests.
@@ -51,14 +48,6 @@ pub fn docker_py() -> Result<PathBuf> {
 /// When a package cannot be had.
 pub fn ansible() -> Result<PathBuf> {
     python("ansible", ANSIBLE, collections)
-}
-
-/// A Python environment with an S3 server, the module `moto.server`, and a client of it, `boto3`.
-///
-/// # Errors
-/// When a package cannot be had.
-pub fn s3_server() -> Result<PathBuf> {
-    python("moto", MOTO, |_| Ok(()))
 }
 
 /// The source package, which has the tests that the installed one lacks.

@@ -3,7 +3,7 @@
 use crate::secrets_configs;
 use model::errdefs::Error;
 use model::settings::Labelled as _;
-use model::settings::backup::{DAMAGED, FOREIGN, ID, REPOSITORY};
+use model::settings::backup::{APPEND_ONLY, DAMAGED, FOREIGN, ID, REPOSITORY, UNREPAIRED};
 use model::{BackupPlace, Secret, SecretSpec, Timestamp};
 use state::{Format, Transaction, View};
 
@@ -37,10 +37,11 @@ pub fn set(view: &View, id: &str, spec: SecretSpec, now: Timestamp) -> Result<Tr
     let mut new = old.clone();
     FOREIGN.set(&mut new.spec, None);
     ID.set(&mut new.spec, None);
-    DAMAGED.set(
-        &mut new.spec,
-        DAMAGED.get(&old.spec).filter(|_| has_repository(&old)),
-    );
+    APPEND_ONLY.set(&mut new.spec, None);
+    if !has_repository(&old) {
+        DAMAGED.set(&mut new.spec, None);
+        UNREPAIRED.set(&mut new.spec, None);
+    }
     new.spec.labels_mut().extend(wanted.clone());
     (new.spec.data, new.meta.updated_at) = (spec.data, now);
     transaction.update(new);

@@ -4,7 +4,7 @@ use crate::simulated::{SimulatedCluster, node_id, spec};
 use bramble_plan::{StepReport, check_operation};
 use jiff::SignedDuration;
 use management::*;
-use model::settings::backup::{DAMAGED, FAILED, FOREIGN, HELD, ID, KEEP, SCHEDULE, UNFINISHED};
+use model::settings::backup::{APPEND_ONLY, DAMAGED, FAILED, FOREIGN, HELD, ID, KEEP, SCHEDULE, UNFINISHED};
 use model::*;
 use state::Transaction;
 
@@ -182,6 +182,41 @@ fn a_scheduled_backup_checks_saves_and_prunes_and_records_the_primary_copys_snap
         .operations()
         .filter(|one| matches!(one.spec, OperationSpec::Backup(_)));
     assert_eq!(backups.count(), 1);
+}
+
+#[test]
+fn an_append_only_place_is_noted_and_its_rehearsals_start() {
+    let mut simulated = at_night();
+    perform(&mut simulated, |step| {
+        Ok(BackupOutput {
+            is_append_only: true,
+            ..saves(step)?
+        })
+    });
+    assert!(label(&simulated, APPEND_ONLY.label).is_some());
+    assert_eq!(label(&simulated, FAILED.label), None);
+    simulated.pass(SignedDuration::from_hours(1));
+    let mut operations = simulated.view.operations();
+    assert!(operations.any(|one| matches!(one.spec, OperationSpec::Rehearse(_))));
+}
+
+#[test]
+fn unrepaired_damage_is_shown_until_all_data_was_checked() {
+    let mut simulated = cluster(&[]);
+    for (is_share, is_unrepaired, is_shown) in
+        [(true, true, true), (true, false, true), (false, false, false)]
+    {
+        start(&mut simulated, OperationSpec::CheckBackups).unwrap();
+        perform(&mut simulated, |_| {
+            Ok(BackupOutput {
+                failures: Vec::from_iter(is_unrepaired.then(|| "a pack is damaged".to_owned())),
+                is_share,
+                is_unrepaired,
+                ..BackupOutput::default()
+            })
+        });
+        assert_eq!(label(&simulated, DAMAGED.label).is_some(), is_shown);
+    }
 }
 
 #[test]

@@ -181,6 +181,8 @@ impl<'a> Answer<'a> {
                         .map(|line| format!("as reported earlier: {line}")),
                 );
                 backup.failures = checked.damage;
+                backup.is_share = checked.read < checked.total;
+                backup.is_unrepaired = checked.is_unrepaired;
                 let volumes = checked
                     .last_damaged
                     .iter()
@@ -188,8 +190,14 @@ impl<'a> Answer<'a> {
                 backup.damaged = volumes.map(str::to_owned).collect();
             }
             BackupStep::Forget(_) => {
-                let holder = Forgotten::deserialize(result)?.locked_by;
-                notes.extend(holder.map(|holder| {
+                let forgotten = Forgotten::deserialize(result)?;
+                backup.is_append_only = forgotten.append_only.is_some();
+                notes.extend(
+                    forgotten
+                        .append_only
+                        .map(|reason| format!("the server refuses to delete: {reason}")),
+                );
+                notes.extend(forgotten.locked_by.map(|holder| {
                     format!("old backups are kept until the next scheduled backup: the repository is in use by {holder}")
                 }));
             }

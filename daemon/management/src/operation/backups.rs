@@ -146,6 +146,15 @@ pub struct BackupOutput {
     pub failures: Vec<String>,
     /// Of a check: the volumes whose last backup has lost files.
     pub damaged: Vec<String>,
+    /// Of a check: true if it has read only a share of the data.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_share: bool,
+    /// Of a check: true if the damage could not be repaired.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_unrepaired: bool,
+    /// Of pruning: true if the server refuses to delete.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_append_only: bool,
 }
 
 /// A board's attempt to save a volume.

@@ -25,6 +25,10 @@ table! {
     FAILURES: usize = "bramble.backup.failures", Users;
     /// The damage that the last check has found.
     DAMAGED: String = "bramble.backup.damaged", Users;
+    /// Set if that damage could not be repaired.
+    UNREPAIRED: bool = "bramble.backup.unrepaired", Users;
+    /// Set if the server refused to delete when it was last asked.
+    APPEND_ONLY: bool = "bramble.backup.append-only", Users;
     /// Of the first place: the snapshots of both places that restores have passed over.
     HELD: HeldSnapshots = "bramble.backup.held", Users;
 }

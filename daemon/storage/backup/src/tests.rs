@@ -1,5 +1,6 @@
 //! Real repositories in temporary folders: what is saved comes back.
 
+mod append_only;
 mod cheap_key;
 mod damage;
 mod locks;

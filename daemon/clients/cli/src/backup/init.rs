@@ -76,6 +76,7 @@ pub(super) async fn init(
             println!("Backups go to {repository}, which already contains backups: see bramble backup ls")
         }
     }
+    super::prune::print_advice(&settings);
     if opened.is_on_system_disk {
         println!(
             "\nThis folder is on the board's own card: if the card fails, the backups are lost too. If you \

@@ -62,6 +62,7 @@ pub(super) async fn list(api_client: &ApiClient, place: BackupPlace) -> anyhow::
             schedule::describe_place(&places[0], settings)
         );
     }
+    places.iter().for_each(super::prune::print_advice);
     Ok(())
 }
 

@@ -6,6 +6,7 @@ mod init;
 mod key;
 mod list;
 mod lost;
+mod prune;
 mod release;
 mod restore;
 mod restore_app;
@@ -166,6 +167,9 @@ enum Command {
         #[command(flatten)]
         which: Place,
     },
+    /// Make a backup and remove old ones now, while an append-only server allows deleting.
+    #[command(after_help = prune::EXAMPLES)]
+    Prune(Place),
     /// Remove all backups of volumes or images that no longer exist.
     #[command(after_help = FORGET)]
     Forget(forget::Forget),
@@ -180,6 +184,7 @@ pub(crate) async fn run(backup: Backup) -> anyhow::Result<()> {
         Some(Command::Init { place, s3, which }) => init::init(&api_client, &place, &s3, which.into()).await,
         Some(Command::Ls(which)) => list::list(&api_client, which.into()).await,
         Some(Command::Sheet) => print_sheet(&api_client).await,
+        Some(Command::Prune(which)) => prune::run(&api_client, which.into()).await,
         Some(Command::Forget(arguments)) => forget::run(&api_client, &arguments).await,
         Some(Command::Release(arguments)) => release::run(&api_client, &arguments).await,
         Some(Command::Rehearse { app, which }) => {

@@ -12,7 +12,7 @@ use crate::lookups::Query;
 use crate::place::link;
 use crate::view::View;
 use maud::{Markup, html};
-use model::settings::backup::{FOREIGN, KEEP, REPOSITORY, SCHEDULE, daily};
+use model::settings::backup::{APPEND_ONLY, FOREIGN, KEEP, REPOSITORY, SCHEDULE, daily};
 use model::{BackupPlace, ConditionKind, Labels, Secret, SubjectKind};
 use std::collections::BTreeMap;
 use workflows::backup::{Snapshot, without_login};
@@ -93,6 +93,8 @@ fn overview(view: &View<'_>, labels: &Labels) -> Markup {
                 @if let Some(place) = second_place.filter(|_| view.is_admin()) { (fact("Second place", &without_login(&place))) }
                 (fact("Schedule", &schedule))
             }
+            @if APPEND_ONLY.is_set(labels) { p.note { (BackupPlace::First.append_only_advice()) } }
+            @if second.is_some_and(|secret| APPEND_ONLY.is_set(&secret.spec)) { p.note { (BackupPlace::Second.append_only_advice()) } }
             @if view.is_admin() {
                 (Target(TO, &[]).buttons("run", &[("run", "Back up now"), ("check", "Check the backups")]))
                 (fold("schedule", "Change the schedule …", html! {

@@ -5,7 +5,7 @@ use super::snapshots::{self, Listing};
 use super::{job, key};
 use client::ApiClient;
 use model::BackupPlace;
-use model::settings::backup::ID;
+use model::settings::backup::{APPEND_ONLY, ID};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -36,6 +36,8 @@ struct Made {
     opens: bool,
     #[serde(default)]
     on_system_disk: bool,
+    #[serde(default)]
+    append_only: bool,
     id: Option<String>,
 }
 
@@ -84,6 +86,7 @@ pub async fn open(
         return Ok(None);
     }
     ID.set(&mut settings.labels, made.id);
+    APPEND_ONLY.set(&mut settings.labels, made.append_only.then_some(true));
     let listing = match made.created {
         true => None,
         false => Some(snapshots::list(api_client, settings).await?),

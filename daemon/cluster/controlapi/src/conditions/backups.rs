@@ -2,7 +2,9 @@
 
 use crate::ClusterView;
 use management::is_of_rehearsal;
-use model::settings::backup::{DAMAGED, FAILED, FOREIGN, HELD, ID, LAST, REPOSITORY, SCHEDULE, UNFINISHED};
+use model::settings::backup::{
+    DAMAGED, FAILED, FOREIGN, HELD, ID, LAST, REPOSITORY, SCHEDULE, UNFINISHED, UNREPAIRED,
+};
 use model::{
     BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, RemedyAction, Secret, Subject,
     Timestamp, first_names, is_being_filled,
@@ -146,10 +148,13 @@ fn of_damage(place: BackupPlace, secret: &Secret) -> Option<Condition> {
         ConditionKind::BackupDamaged,
         format!("the last check{} found damage: {damage}", place.suffix()),
     );
-    Some(
-        condition
-            .advise("run bramble backup, then bramble backup check; replace the disk if the damage recurs"),
-    )
+    Some(condition.advise(match UNREPAIRED.is_set(&secret.spec) {
+        true => {
+            "the repair failed, so new backups may lack files too: allow deleting if the server is append-only, run bramble backup \
+             check, then bramble backup"
+        }
+        false => "run bramble backup, then bramble backup check; replace the disk if the damage recurs",
+    }))
 }
 
 /// `first`: the secret with the schedule.

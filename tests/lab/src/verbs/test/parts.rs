@@ -244,7 +244,7 @@ pub const SECOND_TIER: [&Part; 37] = [
             "tests/e2e/tests/turns",
         ]],
         work: Work::Clusters(
-            "package(bramble-e2e) and test(/^(backup_moments::|backup_operations::|disaster_recovery::|page_backups::|turns::|backup::backups_go_to_servers)/)",
+            "package(bramble-e2e) and test(/^(backup_moments::|backup_operations::|backup_servers::|disaster_recovery::|page_backups::|turns::|backup::backups_go_to_servers)/)",
         ),
     },
     &Part {

@@ -4,7 +4,7 @@ use super::{add_failure, on_leader, records};
 use crate::draft::Draft;
 use crate::operations::{Failure, Next, Outcome};
 use management::{Action, BackupOutput, BackupStep, FailureKind, Operation, Phase};
-use model::settings::backup::DAMAGED;
+use model::settings::backup::{DAMAGED, UNREPAIRED};
 use model::{BackupPlace, first_names};
 
 /// The rule of `bramble backup check`, which reads one place after the other.
@@ -25,11 +25,13 @@ pub(in crate::operations) fn next(
             record_damage(draft, place, &output.backup);
             if !output.backup.failures.is_empty() {
                 let (at, found) = (place.suffix(), output.backup.failures.join("\n  "));
+                let advice = match output.backup.is_unrepaired {
+                    true => "New backups may lack the same files until a check has repaired it",
+                    false => "Run bramble backup to save the volumes' current files again",
+                };
                 add_failure(
                     operation,
-                    format!(
-                        "the repository{at} is damaged. Run bramble backup to save the volumes' current files again:\n  {found}"
-                    ),
+                    format!("the repository{at} is damaged. {advice}:\n  {found}"),
                 );
             }
         }
@@ -62,7 +64,11 @@ pub(in crate::operations) fn record_damage(
             first_names(&damaged)
         )),
     };
-    draft.set_backup_setting(place, DAMAGED, summary);
+    // Damage that was not repaired is still there when another share of the data is read.
+    if !(checked.is_share && draft.backup_setting(place, UNREPAIRED).is_some()) {
+        draft.set_backup_setting(place, DAMAGED, summary);
+        draft.set_backup_setting(place, UNREPAIRED, checked.is_unrepaired.then_some(true));
+    }
     for name in &damaged {
         records::edit(draft, name, |records| records[place as usize] = None);
     }

@@ -26,6 +26,7 @@ use management::{
     Action, Backup, BackupOutput, BackupStatus, BackupStep, FailureKind, Operation, OperationSpec, Phase,
     SavedApp, SavedVolume, Step, is_of_rehearsal,
 };
+use model::settings::backup::APPEND_ONLY;
 use model::{
     BackupPlace, Contents, LocalCopy, LocalVolume, Node, NodeId, OperationId, ReplicatedVolume, first_names,
     is_being_filled,
@@ -219,6 +220,12 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step:
             .failures
             .into_iter()
             .for_each(|line| add_note(&mut operation.status, line));
+    }
+    if operation.status.phase == Phase::Pruning {
+        draft.set_backup_setting(spec.place, APPEND_ONLY, output.is_append_only.then_some(true));
+        if output.is_append_only {
+            add_note(&mut operation.status, spec.place.append_only_advice());
+        }
     }
     records::note_repository(draft, spec.place, &output.repository);
     let BackupOutput {
