@@ -196,8 +196,7 @@ fn an_append_only_place_is_noted_and_its_rehearsals_start() {
     assert!(label(&simulated, APPEND_ONLY.label).is_some());
     assert_eq!(label(&simulated, FAILED.label), None);
     simulated.pass(SignedDuration::from_hours(1));
-    let mut operations = simulated.view.operations();
-    assert!(operations.any(|one| matches!(one.spec, OperationSpec::Rehearse(_))));
+    assert!(simulated.view.app("db").unwrap().rehearsals.is_some());
 }
 
 #[test]
