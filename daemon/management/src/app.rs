@@ -252,6 +252,10 @@ pub struct AppStatus {
     pub anonymous_volumes: Vec<AppAnonymousVolume>,
     /// What it mounts, but a restore does not bring back, as phrases: `the folder /srv/photos`.
     pub left_out: Vec<String>,
+    /// The titles of its volumes whose last backup at the first place is old.
+    pub old_backups: Vec<String>,
+    /// The titles of its volumes that have lost much of their files.
+    pub shrunk_volumes: Vec<String>,
     /// The reasons why it would not survive the loss of a board, as phrases.
     pub risks: Vec<String>,
     /// True if the cluster has too few managers to act on the loss of a manager by itself.
@@ -331,6 +335,24 @@ impl AppStatus {
             )
         });
         left_out.into_iter().chain(replaced).chain(shared).collect()
+    }
+
+    /// The reasons not to rely on its last backup, as sentences.
+    pub fn backup_warnings(&self, now: model::Timestamp) -> Vec<String> {
+        let old = (!self.old_backups.is_empty()).then(|| {
+            format!(
+                "There is no recent backup of {}.",
+                model::first_names(&self.old_backups)
+            )
+        });
+        let shrunk = self.shrunk_volumes.iter().map(|title| {
+            format!(
+                "{title} has lost much of its files. The backup from before is held: see bramble backup ls."
+            )
+        });
+        let proof = self.app.rehearsals.as_ref().filter(|last| last.is_proof_old(now));
+        let proof = proof.map(|_| "The last proof is old: rehearse the backup again.".to_owned());
+        old.into_iter().chain(shrunk).chain(proof).collect()
     }
 
     /// True if its programs would continue with all their data after the loss of any one board.

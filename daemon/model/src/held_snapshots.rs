@@ -1,12 +1,15 @@
-//! Snapshots that a restore has passed over. They are not pruned until the owner has restored or released them.
+//! Snapshots that are not pruned until the owner decides: those that a restore has passed over, and those from before a loss of files.
 
 use crate::settings::Value;
-use crate::{AppSnapshot, BackupPlace};
+use crate::{AppSnapshot, BackupPlace, SavedSize};
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
 use std::fmt;
 
 /// The snapshots that are held at one time.
 const MAX_HELD: usize = 128;
+/// The snapshots from before losses that one volume holds in one repository.
+const MAX_BEFORE_LOSSES: usize = 16;
 
 /// A snapshot that is held.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,6 +19,9 @@ pub struct HeldSnapshot {
     pub backup: AppSnapshot,
     /// The ID of its repository, which may become the other place; empty if no board had reported that ID.
     pub repository: String,
+    /// What the volume had lost since this snapshot; none if a restore has passed the snapshot over.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost: Option<SavedSize>,
 }
 
 /// All snapshots that are held, the oldest first.
@@ -23,34 +29,55 @@ pub struct HeldSnapshot {
 pub struct HeldSnapshots(pub Vec<HeldSnapshot>);
 
 impl HeldSnapshots {
-    /// Holds more snapshots. At the limit, the volume with the most snapshots loses its oldest.
+    /// Holds snapshots that a restore has passed over.
     pub fn add(&mut self, snapshots: &[AppSnapshot], repository: &str) {
-        for backup in snapshots {
-            if self.0.iter().all(|held| held.backup.snapshot != backup.snapshot) {
-                self.0.push(HeldSnapshot {
-                    backup: backup.clone(),
-                    repository: repository.to_owned(),
-                });
+        self.insert(snapshots.iter().map(|backup| HeldSnapshot {
+            backup: backup.clone(),
+            repository: repository.to_owned(),
+            lost: None,
+        }));
+    }
+
+    /// Holds more snapshots. At the limit, the volume with the most snapshots loses the oldest that was passed over, or else its newest.
+    pub fn insert(&mut self, snapshots: impl IntoIterator<Item = HeldSnapshot>) {
+        for new in snapshots {
+            let of_kind = || {
+                self.0
+                    .iter()
+                    .filter(|held| held.lost.is_some() == new.lost.is_some())
+            };
+            let is_known = of_kind().any(|held| held.backup.snapshot == new.backup.snapshot);
+            let siblings = of_kind()
+                .filter(|held| held.backup.volume == new.backup.volume && held.repository == new.repository)
+                .count();
+            if !is_known && (new.lost.is_none() || siblings < MAX_BEFORE_LOSSES) {
+                self.0.push(new);
             }
         }
         self.0.sort_by_key(|held| held.backup.time);
         while self.0.len() > MAX_HELD {
             let count = |volume: &str| self.0.iter().filter(|held| held.backup.volume == volume).count();
-            let oldest = (0..self.0.len())
-                .rev()
-                .max_by_key(|at| count(&self.0[*at].backup.volume));
-            self.0.remove(oldest.unwrap_or_default());
+            let dropped = self.0.iter().enumerate().max_by_key(|(at, held)| {
+                (
+                    count(&held.backup.volume),
+                    held.lost.is_none().then_some(Reverse(*at)),
+                )
+            });
+            let at = dropped.map_or(0, |(at, _)| at);
+            self.0.remove(at);
         }
     }
 
-    /// Ends the hold of a snapshot that was restored, and of its volume's older snapshots.
+    /// Ends the hold of a passed-over snapshot that was restored, and of its volume's older ones. Only the owner dismisses a loss.
     pub fn release(&mut self, snapshot: &str) {
-        let Some(at) = self.0.iter().position(|held| held.backup.snapshot == snapshot) else {
+        let is_meant = |held: &HeldSnapshot| held.lost.is_none() && held.backup.snapshot == snapshot;
+        let Some(at) = self.0.iter().position(is_meant) else {
             return;
         };
         let newer = self.0.split_off(at + 1);
         let volume = self.0[at].backup.volume.clone();
-        self.0.retain(|held| held.backup.volume != volume);
+        self.0
+            .retain(|held| held.lost.is_some() || held.backup.volume != volume);
         self.0.extend(newer);
     }
 
@@ -79,8 +106,13 @@ impl Value for HeldSnapshots {
 impl AppSnapshot {
     /// The command that restores the snapshot beside its volume.
     pub fn restore_command(&self, place: BackupPlace) -> String {
+        self.restore_command_as(place, "newer")
+    }
+
+    /// The same, with this suffix for the new volume's name.
+    pub fn restore_command_as(&self, place: BackupPlace, suffix: &str) -> String {
         format!(
-            "bramble restore{} --volume {} --snapshot {} --as {}-newer",
+            "bramble restore{} --volume {} --snapshot {} --as {}-{suffix}",
             if place.is_first() { "" } else { " --second" },
             self.source.as_ref().unwrap_or(&self.volume),
             self.snapshot.get(..8).unwrap_or(&self.snapshot),
@@ -129,5 +161,22 @@ mod tests {
         );
         let ids = ids(&held);
         assert_eq!((ids.len(), ids[0], ids[1]), (MAX_HELD, "b0", "a74"));
+    }
+
+    #[test]
+    fn the_first_loss_outlasts_later_losses_and_restores() {
+        let mut held = HeldSnapshots::default();
+        held.insert((0..200).map(|second| HeldSnapshot {
+            backup: snapshot("a", second),
+            repository: "usb".to_owned(),
+            lost: Some(SavedSize::default()),
+        }));
+        held.add(
+            &Vec::from_iter((0..200).map(|second| snapshot("a", second))),
+            "usb",
+        );
+        held.release("a0");
+        held.release("a199");
+        assert_eq!((held.0.len(), ids(&held)[0]), (MAX_BEFORE_LOSSES, "a0"));
     }
 }

@@ -12,6 +12,7 @@ mod backup_disk;
 mod backup_moments;
 mod backup_operations;
 mod backup_servers;
+mod backup_warnings;
 mod bad_input;
 mod board;
 mod card;

@@ -81,8 +81,8 @@ pub fn dismiss(view: &View, id: &ServiceId, now: Timestamp) -> Result<Transactio
     Ok(transaction)
 }
 
-/// The ids of the snapshots that must not be pruned: those of open or failed updates, of open or unfinished restores, and those that a
-/// restore has passed over.
+/// The ids of the snapshots that must not be pruned: those of open or failed updates, of open or unfinished restores, those that are held,
+/// and those with which the volumes' next backups are compared.
 pub fn protected_snapshots(view: &View) -> Vec<String> {
     let failures = view
         .services()
@@ -103,6 +103,10 @@ pub fn protected_snapshots(view: &View) -> Vec<String> {
             .into_iter()
             .map(|one| one.backup.snapshot),
     );
+    let baselines = first.and_then(|secret| model::settings::backup::BASELINES.get(&secret.spec));
+    for baseline in baselines.unwrap_or_default().0 {
+        all.extend(baseline.backups().map(|one| one.snapshot.clone()));
+    }
     for operation in view.operations().filter(|one| !one.status.state.has_ended()) {
         let status = &operation.status;
         all.extend(restored_by(&operation.spec));

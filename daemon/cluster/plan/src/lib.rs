@@ -30,6 +30,7 @@
 
 mod allocator;
 mod apps;
+mod backup_age;
 mod board_constraints;
 mod constraint_enforcer;
 mod dependencies;
@@ -51,6 +52,7 @@ mod volumes;
 
 pub use allocator::renumber::with_free_subnet;
 pub use apps::{app_statuses, entrances};
+pub use backup_age::BackupAge;
 pub use dependencies::dependency_cycle;
 pub use draft::{
     Cause, Limits, MAX_NEW_TASKS, NodeReport, NodeVolumes, Part, Plan, PlanCache, Reason, Reports,

@@ -1,10 +1,13 @@
 //! Backups and restores as operations, with the test in the part of the boards.
 
+use crate::owner::home::{Home, rehearsal};
 use crate::simulated::{SimulatedCluster, node_id, spec};
 use bramble_plan::{StepReport, check_operation};
 use jiff::SignedDuration;
 use management::*;
-use model::settings::backup::{APPEND_ONLY, DAMAGED, FAILED, FOREIGN, HELD, ID, KEEP, SCHEDULE, UNFINISHED};
+use model::settings::backup::{
+    APPEND_ONLY, DAMAGED, FAILED, FOREIGN, HELD, ID, KEEP, NOT_BEFORE, RETENTION, SCHEDULE, UNFINISHED,
+};
 use model::*;
 use state::Transaction;
 
@@ -133,6 +136,7 @@ fn saves(step: &Step) -> Result<BackupOutput, String> {
             name: "db".to_owned(),
             node: node.clone(),
             snapshot: Some(format!("{:0>64}", &node.as_str()[1..])),
+            files: 1,
             bytes: 1,
         })
         .collect();
@@ -556,4 +560,71 @@ fn a_folder_is_put_back_in_one_step_while_its_app_runs() {
     trust(&mut simulated, TrustedWorkers::None);
     let refused = start(&mut simulated, OperationSpec::PutBack(spec)).unwrap_err();
     assert!(refused.contains("board-2 is a worker that"), "{refused}");
+}
+
+fn has_condition(simulated: &SimulatedCluster, kind: ConditionKind) -> bool {
+    let cluster = controlapi::ClusterView {
+        view: simulated.view.clone(),
+        now: simulated.now,
+        ..controlapi::ClusterView::default()
+    };
+    cluster.conditions().iter().any(|one| one.kind == kind)
+}
+
+#[test]
+fn a_default_schedule_skips_its_first_hours_and_gives_an_older_leader_no_days_to_prune() {
+    let mut simulated = cluster(&[
+        (SCHEDULE.label, "CRON_TZ=UTC 0 9 * * *"),
+        (RETENTION.label, "14d,8w,12m"),
+    ]);
+    let start = (simulated.now + settings::backup::START_DELAY).to_string();
+    set_place(
+        &mut simulated,
+        BackupPlace::First,
+        &[(NOT_BEFORE.label, start.as_str())],
+    );
+    for _ in 0..25 {
+        assert_eq!(open(&simulated), None);
+        assert!(!has_condition(&simulated, ConditionKind::BackupOverdue));
+        simulated.now += SignedDuration::from_hours(1);
+        simulated.settle();
+    }
+    let kept_days = std::cell::Cell::new(0);
+    perform(&mut simulated, |step| {
+        if let Action::Backup(BackupStep::Forget(days)) = step.action {
+            kept_days.set(days);
+        }
+        saves(step)
+    });
+    assert!(kept_days.get() > 366);
+}
+
+#[test]
+fn an_old_backup_and_an_old_proof_are_reported_until_they_are_renewed() {
+    let home = &mut Home::new(1, None);
+    let warnings = |home: &Home| {
+        let shown = home.status().backup_warnings(home.simulated.now);
+        (
+            home.is_told("backup-old"),
+            home.is_told("rehearsal-old"),
+            shown.len(),
+        )
+    };
+    home.back_up();
+    home.carry_out(&rehearsal()).unwrap();
+    assert_eq!(warnings(home), (false, false, 0));
+    home.simulated.now += SignedDuration::from_hours(60 * 24);
+    assert_eq!(warnings(home), (true, true, 2));
+    home.back_up();
+    assert_eq!(warnings(home), (false, true, 1));
+}
+
+#[test]
+fn the_backup_before_a_loss_is_held_and_offered() {
+    let home = &mut Home::new(1, None);
+    home.lose_photos();
+    home.back_up();
+    home.check_holds();
+    assert_eq!(home.status().shrunk_volumes, ["photos"]);
+    assert!(home.is_told("it has lost 200 files") && home.is_told("--as photos-before"));
 }

@@ -92,11 +92,12 @@ impl<'a> Answer<'a> {
         !self.output.backup.volumes.is_empty()
     }
 
-    fn add_volume(&mut self, name: &str, snapshot: Option<String>, bytes: u64) {
+    fn add_volume(&mut self, name: &str, snapshot: Option<String>, files: u64, bytes: u64) {
         self.output.backup.volumes.push(SavedVolume {
             name: name.to_owned(),
             node: self.node.clone(),
             snapshot,
+            files,
             bytes,
             mounted: None,
         });
@@ -121,14 +122,19 @@ impl<'a> Answer<'a> {
                 .iter()
                 .map(|problem| format!("{board}: {id}: {problem}")),
         );
-        self.add_volume(id, saved.problems.is_empty().then_some(saved.id), saved.bytes);
+        self.add_volume(
+            id,
+            saved.problems.is_empty().then_some(saved.id),
+            saved.files,
+            saved.bytes,
+        );
     }
 
     fn add(&mut self, line: Line, report: impl Fn(Progress)) -> Result<(), Error> {
         let (board, id) = (self.board, &line.id);
         match (line.error, line.aux) {
             (Some(error), _) if !id.is_empty() => {
-                self.add_volume(id, None, 0);
+                self.add_volume(id, None, 0, 0);
                 self.output
                     .backup
                     .failures

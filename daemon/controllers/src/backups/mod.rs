@@ -151,6 +151,8 @@ fn upkeep(request: BackupRequest) -> Work {
         (BackupAction::Remove, _) => Work::Remove(request.snapshots),
         (BackupAction::Forget, _) => Work::Forget(Retention {
             days: request.days,
+            weeks: request.weeks,
+            months: request.months,
             zone: request.zone,
             cluster: request.cluster,
             protected: request.protected,

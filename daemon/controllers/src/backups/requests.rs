@@ -3,7 +3,7 @@
 use controlapi::ClusterView;
 use management::{BackupStep, Operation, OperationSpec, Save, StepRepository};
 use model::settings::backup::{REPOSITORY, SCHEDULE, key_and_access};
-use model::{BackupPlace, ClusterMark, Hidden, OperationId, SnapshotTag, VOLUMES_PATH};
+use model::{BackupPlace, ClusterMark, Hidden, Keep, OperationId, SnapshotTag, VOLUMES_PATH};
 use server::Error;
 use server::backend::backups::{BackupAction, BackupRequest};
 
@@ -105,9 +105,10 @@ pub(super) fn for_share(common: BackupRequest, share: &Save) -> BackupRequest {
 /// Adds what the removal of old snapshots has to know from the store.
 pub(super) fn with_retention(request: BackupRequest, cluster: &ClusterView) -> BackupRequest {
     let view = &cluster.view;
-    let schedule = view
-        .backup_place(BackupPlace::First)
-        .and_then(|secret| SCHEDULE.get(&secret.spec));
+    let first = view.backup_place(BackupPlace::First);
+    let schedule = first.and_then(|secret| SCHEDULE.get(&secret.spec));
+    let keep = first.and_then(|secret| Keep::of(&secret.spec));
+    let Keep { days, weeks, months } = keep.unwrap_or(Keep::daily(request.days));
     let zone = schedule
         .as_ref()
         .and_then(|schedule| schedule.strip_prefix("CRON_TZ=")?.split(' ').next());
@@ -126,6 +127,9 @@ pub(super) fn with_retention(request: BackupRequest, cluster: &ClusterView) -> B
             .map(|backup| backup.snapshot.clone()),
     );
     BackupRequest {
+        days,
+        weeks,
+        months,
         zone: zone.unwrap_or_default().to_owned(),
         cluster: view.cluster().map(|cluster| ClusterMark::of(cluster)),
         protected,

@@ -118,7 +118,7 @@ pub enum BackupStep {
         #[serde(default, skip_serializing_if = "BackupPlace::is_first")]
         place: BackupPlace,
     },
-    /// Removes backups but those of so many days.
+    /// Removes old backups by the schedule's retention. A leader of protocol 3 keeps so many days instead.
     Forget(usize),
     /// Restores a volume.
     #[serde(rename_all = "PascalCase")]
@@ -168,6 +168,8 @@ pub struct SavedVolume {
     pub node: NodeId,
     /// The ID of the snapshot, if that is whole.
     pub snapshot: Option<String>,
+    /// The number of its files.
+    pub files: u64,
     /// The size of its files.
     pub bytes: u64,
     /// The user of an anonymous volume.

@@ -6,6 +6,8 @@ use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
 
 const PREFIX: &str = "rehearsal-";
+/// The age of an old proof, in days. Rehearsals on schedule are 30 days apart.
+const OLD_PROOF_DAYS: i64 = 45;
 /// The container label by which `false` leaves an app out of the monthly rehearsals.
 pub const REHEARSE_LABEL: &str = "bramble.backup.rehearse";
 /// The label of a copy's service, with the name of its original.
@@ -81,6 +83,12 @@ pub struct Rehearsals {
 }
 
 impl Rehearsals {
+    /// True if the last proof is old, and no rehearsal has failed since.
+    pub fn is_proof_old(&self, now: Timestamp) -> bool {
+        let is_old = |at: Timestamp| now.duration_since(at).as_hours() >= OLD_PROOF_DAYS * 24;
+        self.failure.is_none() && self.proved_at.is_some_and(is_old)
+    }
+
     /// The end of a sentence about a copy that lacked these things; empty if it lacked nothing.
     pub fn without(left_out: &[String]) -> String {
         match left_out {

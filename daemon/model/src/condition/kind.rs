@@ -169,10 +169,14 @@ kinds! {
     VolumeTwins = "volume-twins", Warning;
     /// A board has files that the volume had before it went on elsewhere.
     VolumeSuperseded = "volume-superseded", Warning;
+    /// The volume has lost much of its files, and its backup from before is held until the owner decides.
+    VolumeShrunk = "volume-shrunk", Warning;
     /// The last backup failed.
     BackupFailed = "backup-failed", Warning;
     /// A scheduled backup is overdue.
     BackupOverdue = "backup-overdue", Warning;
+    /// The last complete backups of volumes are old.
+    BackupOld = "backup-old", Warning;
     /// The repository of backups is damaged.
     BackupDamaged = "backup-damaged", Warning;
     /// Backups leave out the volumes of a worker that is not trusted.
@@ -185,6 +189,8 @@ kinds! {
     BackupPassedOver = "backup-passed-over", Warning;
     /// An app did not become healthy on its last backup.
     RehearsalFailed = "rehearsal-failed", Warning;
+    /// The last proof of an app's backup is old.
+    RehearsalOld = "rehearsal-old", Hint;
     /// Volumes have files and no backup.
     NoBackup = "no-backup", Hint;
     /// There is a newer release of Bramble.

@@ -60,6 +60,8 @@ pub enum RemedyAction {
     RestoreCluster,
     /// Lets the backups of the volume that the target names expire, which a restore has passed over.
     ReleaseBackups,
+    /// Restores the volume's files from the snapshot that the target names, or dismisses their loss.
+    SettleLoss,
     /// Updates the boards to the latest release.
     InstallRelease,
     /// Sets the floating address.
@@ -93,9 +95,11 @@ impl ConditionKind {
             Self::VolumeTwins | Self::VolumeSuperseded | Self::VolumeUnavailable => RemedyAction::ChooseCopy,
             Self::VolumeFull => RemedyAction::EnlargeVolume,
             Self::BackupSharesDisk => RemedyAction::AddSecondPlace,
-            Self::BackupFailed | Self::BackupOverdue | Self::BackupDamaged | Self::NoBackup => {
-                RemedyAction::BackUp
-            }
+            Self::BackupFailed
+            | Self::BackupOverdue
+            | Self::BackupOld
+            | Self::BackupDamaged
+            | Self::NoBackup => RemedyAction::BackUp,
             Self::BackupOfOtherCluster => RemedyAction::RestoreCluster,
             Self::ReleaseAvailable | Self::ReleaseFailed => RemedyAction::InstallRelease,
             Self::FloatingAddress => RemedyAction::SetAddress,

@@ -1,7 +1,7 @@
 //! A place of backups: its settings, and the state that the leader notes beside them. The first place has the schedule of both.
 
 use super::{Audience, Row, Setting, Value, table};
-use crate::{BackupPlace, HeldSnapshots, Hidden, Labels, SecretSpec, Timestamp};
+use crate::{BackupPlace, HeldSnapshots, Hidden, Keep, Labels, Secret, SecretSpec, SizeBaselines, Timestamp};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 table! {
@@ -9,7 +9,11 @@ table! {
     REPOSITORY: String = "bramble.backup.repository", Admins;
     /// The schedule, as cron has it.
     SCHEDULE: String = "bramble.backup.schedule", Users;
-    /// The number of days that are kept.
+    /// The time before which a new schedule starts no backup.
+    NOT_BEFORE: Timestamp = "bramble.backup.not_before", Users;
+    /// The days, weeks and months that are kept.
+    RETENTION: Keep = "bramble.backup.retention", Users;
+    /// The number of days that are kept, if no weeks or months are.
     KEEP: usize = "bramble.backup.keep", Users;
     /// The ID of the repository that was last seen there.
     ID: String = "bramble.backup.id", Users;
@@ -29,8 +33,27 @@ table! {
     UNREPAIRED: bool = "bramble.backup.unrepaired", Users;
     /// Set if the server refused to delete when it was last asked.
     APPEND_ONLY: bool = "bramble.backup.append-only", Users;
-    /// Of the first place: the snapshots of both places that restores have passed over.
+    /// Of the first place: the snapshots of both places that are held for the owner.
     HELD: HeldSnapshots = "bramble.backup.held", Users;
+    /// Of the first place: the volumes' earlier sizes at both places.
+    BASELINES: SizeBaselines = "bramble.backup.baselines", Users;
+}
+
+/// The time for which a new place's default schedule waits, so that no backup starts while the owner is still setting things up.
+pub const START_DELAY: jiff::SignedDuration = jiff::SignedDuration::from_hours(3);
+
+/// The time from which a place's next scheduled backup counts, which may be in the future. `first` has the schedule.
+pub fn counted_from(place: &Secret, first: &Secret, now: Timestamp) -> Timestamp {
+    // Before the first backup, the labels' last change is when the schedule was set.
+    let last = LAST.get(&place.spec).unwrap_or(place.meta.updated_at);
+    not_before(first, now).map_or(last, |start| last.max(start))
+}
+
+/// [`NOT_BEFORE`], unless it is so far in the future that the client's clock was wrong.
+pub fn not_before(first: &Secret, now: Timestamp) -> Option<Timestamp> {
+    NOT_BEFORE
+        .get(&first.spec)
+        .filter(|start| start.duration_since(now) < START_DELAY * 2)
 }
 
 /// The secret of a place. Its data are the repository's key and, on a second line, the server's credentials.

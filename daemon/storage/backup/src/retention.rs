@@ -15,6 +15,12 @@ const RECENT: SignedDuration = SignedDuration::from_hours(48);
 pub struct Retention {
     /// Each path keeps the last snapshot of so many days that have any. Backups by hand or before an update stay for so many days.
     pub days: usize,
+    /// Each path also keeps the last snapshot of so many weeks that have any.
+    #[serde(default)]
+    pub weeks: usize,
+    /// The same for months.
+    #[serde(default)]
+    pub months: usize,
     /// The time zone of those days; UTC if it is unknown.
     pub zone: String,
     /// Only this cluster's snapshots are removed.
@@ -31,7 +37,14 @@ impl Retention {
     pub(crate) fn old(&self, sorted: &[Snapshot], now: Timestamp) -> BTreeSet<String> {
         let is_own = |one: &&Snapshot| self.cluster.as_ref().is_none_or(|cluster| cluster.made(one));
         let own: Vec<&Snapshot> = sorted.iter().filter(is_own).collect();
-        let mut kept = self.last_of_days(&own);
+        let mut kept = self.last_of_periods(&own, self.days.max(1), |date| date);
+        kept.extend(self.last_of_periods(&own, self.weeks, |date| {
+            let week = date.iso_week_date();
+            (week.year(), week.week())
+        }));
+        kept.extend(self.last_of_periods(&own, self.months, Date::first_of_month));
+        // Each board's last snapshot stays at any age.
+        kept.extend(self.last_of_periods(&own, 1, |_| Date::ZERO));
         kept.extend(
             own.iter()
                 .filter(|one| self.is_young(one, now) || self.protected.contains(&one.id)),
@@ -60,27 +73,28 @@ impl Retention {
         age < RECENT || snapshot.tag(SnapshotTag::Reason).is_some() && days < self.days
     }
 
-    /// The last snapshot of each of a path's last days, and the last one of each board. A whole snapshot is kept rather than a later one that
-    /// is incomplete.
-    fn last_of_days<'a>(&self, sorted: &[&'a Snapshot]) -> Vec<&'a Snapshot> {
+    /// Each board's last snapshot in each of a path's last periods. A whole snapshot is kept rather than a later one that is incomplete.
+    fn last_of_periods<'a, P: PartialEq>(
+        &self,
+        sorted: &[&'a Snapshot],
+        count: usize,
+        period_of: impl Fn(Date) -> P,
+    ) -> Vec<&'a Snapshot> {
         let zone = TimeZone::get(&self.zone).unwrap_or(TimeZone::UTC);
-        // The newest day first: that of a clock that was ahead may not have the last date.
-        let mut by_day: BTreeMap<&str, Vec<(Date, ByBoard<'_>)>> = BTreeMap::new();
-        let mut last: BTreeMap<&str, ByBoard<'_>> = BTreeMap::new();
+        // The newest period first: that of a clock that was ahead may not have the last date.
+        let mut by_path: BTreeMap<&str, Vec<(P, ByBoard<'_>)>> = BTreeMap::new();
         for &snapshot in sorted.iter().rev() {
-            let date = zone.to_datetime(time_of(snapshot)).date();
-            let of_path = by_day.entry(&snapshot.path).or_default();
-            match of_path.iter_mut().find(|(known, _)| *known == date) {
-                Some((_, of_day)) => keep_better(of_day, snapshot),
-                None => of_path.push((date, ByBoard::from([(&*snapshot.host, snapshot)]))),
+            let period = period_of(zone.to_datetime(time_of(snapshot)).date());
+            let of_path = by_path.entry(&snapshot.path).or_default();
+            match of_path.iter_mut().find(|(known, _)| *known == period) {
+                Some((_, of_period)) => keep_better(of_period, snapshot),
+                None => of_path.push((period, ByBoard::from([(&*snapshot.host, snapshot)]))),
             }
-            keep_better(last.entry(&snapshot.path).or_default(), snapshot);
         }
-        let last_days = by_day
+        let last = by_path
             .into_values()
-            .flat_map(|of_path| of_path.into_iter().take(self.days.max(1)));
-        let all = last_days.map(|(_, of_day)| of_day).chain(last.into_values());
-        all.flat_map(BTreeMap::into_values).collect()
+            .flat_map(|of_path| of_path.into_iter().take(count));
+        last.flat_map(|(_, of_period)| of_period.into_values()).collect()
     }
 }
 
@@ -256,6 +270,33 @@ mod tests {
                 .into_iter()
                 .collect::<String>(),
             "abc"
+        );
+    }
+
+    #[test]
+    fn nightly_prunes_leave_the_last_backups_of_weeks_and_months() {
+        let retention = Retention {
+            weeks: 3,
+            months: 4,
+            ..keeping(2)
+        };
+        let mut now: Timestamp = "2026-09-01T03:00:00Z".parse().unwrap();
+        let mut all = Vec::new();
+        // Up to Thursday, 7 January.
+        for _ in 0..129 {
+            all.push(Snapshot {
+                id: now.strftime("%m-%d").to_string(),
+                time: now.to_string(),
+                ..Snapshot::default()
+            });
+            let old = retention.old(&all, now);
+            all.retain(|one| !old.contains(&one.id));
+            now += SignedDuration::from_hours(24);
+        }
+        let kept = Vec::from_iter(all.iter().map(|one| one.id.as_str()));
+        assert_eq!(
+            kept,
+            ["10-31", "11-30", "12-27", "12-31", "01-03", "01-06", "01-07"]
         );
     }
 }

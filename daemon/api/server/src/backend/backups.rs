@@ -28,6 +28,10 @@ pub struct BackupRequest {
     pub pause: bool,
     /// Days of which a snapshot is kept.
     pub days: usize,
+    /// The same for weeks.
+    pub weeks: usize,
+    /// The same for months.
+    pub months: usize,
     /// Ids of snapshots that are kept whatever their age.
     pub protected: Vec<String>,
     /// Id of the snapshot to read.

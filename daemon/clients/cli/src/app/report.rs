@@ -243,6 +243,8 @@ fn data(status: &AppStatus) -> Vec<String> {
             &|time| ago(time, Timestamp::now()),
         ));
     }
+    let warnings = status.backup_warnings(Timestamp::now());
+    lines.extend(warnings.iter().map(|warning| format!("Warning: {warning}")));
     let name = &status.app.name;
     lines.extend(status.app.start_refusal());
     lines.extend(

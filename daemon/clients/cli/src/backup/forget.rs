@@ -114,11 +114,9 @@ pub(super) async fn run(api_client: &ApiClient, arguments: &Forget) -> anyhow::R
         )
         .await?;
     }
-    let removed = Vec::from_iter(places.iter().flat_map(|(_, chosen)| chosen));
-    held::release(api_client, |one| {
-        removed.iter().any(|gone| gone.id == one.snapshot)
-    })
-    .await?;
+    let removed = places.iter().flat_map(|(_, chosen)| chosen);
+    let ids = Vec::from_iter(removed.map(|one| one.id.clone()));
+    held::forget(api_client, &ids).await?;
     println!("They are removed. The next scheduled backups free their space.");
     Ok(())
 }

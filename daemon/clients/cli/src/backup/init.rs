@@ -1,7 +1,7 @@
 //! `bramble backup init`: creates a repository, or adopts an existing one.
 
 use super::access::{S3Options, ask};
-use super::key;
+use super::{key, schedule};
 use crate::question;
 use anyhow::Context as _;
 use client::ApiClient;
@@ -20,6 +20,7 @@ pub(super) async fn init(
     place: &str,
     s3: &S3Options,
     which: BackupPlace,
+    no_schedule: bool,
 ) -> anyhow::Result<()> {
     if (which, place) == (BackupPlace::Second, "off") {
         let second = Settings::of(api_client, which).await?;
@@ -50,7 +51,16 @@ pub(super) async fn init(
         .context("wrong key for this repository; nothing was changed")?;
     let stranger = opened.of_others.as_ref().and_then(|listing| listing.stranger());
     FOREIGN.set(&mut settings.labels, stranger.map(|last| last.time.clone()));
+    // New credentials for the same place don't turn on a schedule that the owner has turned off.
+    let is_known = Settings::read(api_client)
+        .await
+        .is_ok_and(|first| first.repository == repository);
     settings.store(api_client).await?;
+    let wants_schedule = which.is_first() && !no_schedule && (opened.is_new || !is_known);
+    // The key is printed even if this fails.
+    let scheduled = Box::pin(schedule::set_up(api_client, &opened, wants_schedule))
+        .await
+        .context("the place is set up, but has no schedule: run bramble backup --schedule 03:00");
     if let Some(listing) = &opened.of_others {
         println!(
             "{repository} has the backups of another cluster. Nothing was written there, and no scheduled backup starts yet.\n"
@@ -61,7 +71,7 @@ pub(super) async fn init(
             settings.public_location()
         );
         println!("To keep this cluster, and save it beside the other one: bramble backup");
-        return Ok(());
+        return scheduled.map(drop);
     }
     match (opened.is_new, which) {
         (true, BackupPlace::First) => println!(
@@ -83,6 +93,6 @@ pub(super) async fn init(
              meant to mount a disk there, remove the folder, mount the disk, and run this command again."
         );
     }
-    println!("\nTo back up all volumes now: bramble backup. Every night: bramble backup --schedule 03:00");
+    println!("\n{}\n\nTo back up all volumes now: bramble backup", scheduled?);
     Ok(())
 }

@@ -3,7 +3,8 @@
 use super::{forget, schedule, snapshots};
 use crate::terminal::size;
 use client::ApiClient;
-use model::{BackupPlace, Snapshot, SnapshotTag, first_names, is_being_filled};
+use model::settings::backup::HELD;
+use model::{BackupPlace, ConditionKind, HeldSnapshots, Snapshot, SnapshotTag, first_names, is_being_filled};
 use workflows::backup::Settings;
 use workflows::backup::snapshots::Listing;
 use workflows::volume::Known;
@@ -11,6 +12,8 @@ use workflows::volume::Known;
 pub(super) async fn list(api_client: &ApiClient, place: BackupPlace) -> anyhow::Result<()> {
     let listing = snapshots(api_client, &Settings::of(api_client, place).await?).await?;
     let all = &listing.snapshots;
+    let places = Settings::all(api_client).await?;
+    let held = HELD.get(&places[0].labels).unwrap_or_default();
     let widest = |of: fn(&Snapshot) -> &str| {
         all.iter()
             .map(|one| of(one).chars().count())
@@ -32,7 +35,7 @@ pub(super) async fn list(api_client: &ApiClient, place: BackupPlace) -> anyhow::
             one.subject(),
             one.host,
             size(one.size),
-            marks(&listing, one)
+            marks(&listing, &held, one)
         );
     }
     let replicated = workflows::volume::replicated(api_client)
@@ -54,7 +57,6 @@ pub(super) async fn list(api_client: &ApiClient, place: BackupPlace) -> anyhow::
         );
     }
     println!();
-    let places = Settings::all(api_client).await?;
     for settings in &places {
         println!(
             "{}: {}",
@@ -63,11 +65,20 @@ pub(super) async fn list(api_client: &ApiClient, place: BackupPlace) -> anyhow::
         );
     }
     places.iter().for_each(super::prune::print_advice);
+    for condition in api_client.call(management::api::conditions()).await? {
+        if matches!(
+            condition.kind,
+            ConditionKind::BackupOld | ConditionKind::VolumeShrunk
+        ) {
+            let text = condition.text().replace(char::is_control, " ");
+            println!("\nWarning: {}: {text}", condition.subject);
+        }
+    }
     Ok(())
 }
 
 /// The remarks at the end of a snapshot's line.
-fn marks(listing: &Listing, one: &Snapshot) -> String {
+fn marks(listing: &Listing, held: &HeldSnapshots, one: &Snapshot) -> String {
     let version = one.tag(SnapshotTag::App).zip(one.tag(SnapshotTag::Version));
     let version = version.map(|(app, number)| format!("{app}, version {number}"));
     let marks = [
@@ -76,6 +87,10 @@ fn marks(listing: &Listing, one: &Snapshot) -> String {
         (one.tag(SnapshotTag::Reason) == Some("before-update")).then_some("before an update"),
         (!listing.is_own(one)).then_some("of another cluster"),
         one.twin.then_some("twin: another board had the volume"),
+        held.0
+            .iter()
+            .any(|held| held.backup.snapshot == one.id)
+            .then_some("held"),
         one.defect(),
     ];
     marks

@@ -1,6 +1,7 @@
 //! `bramble backup`, and restores from its repositories.
 
 mod access;
+mod dismiss;
 mod forget;
 mod init;
 mod key;
@@ -22,7 +23,7 @@ use access::S3Options;
 use clap::{Args, Subcommand};
 use client::ApiClient;
 use management::{OperationSpec, Rehearse};
-use model::BackupPlace;
+use model::{BackupPlace, Keep};
 use std::path::PathBuf;
 use workflows::backup::snapshots::Listing;
 use workflows::backup::{Settings, sheet};
@@ -32,7 +33,8 @@ Examples:
   bramble backup init /mnt/usb/backups        first, create a repository on a disk mounted on this board
   bramble backup                              back up all volumes of all boards, and the cluster itself
   bramble backup immich db                    back up an app, and the app that has the volume db
-  bramble backup --schedule 03:00 --keep 14   back up everything nightly, and keep 14 days of backups
+  bramble backup --schedule 01:30             move the nightly backup to another time
+  bramble backup --schedule 03:00 --keep 14   keep only 14 daily backups; 14d,8w,12m adds weeks and months
   bramble backup --schedule off               turn the schedule off
   bramble backup ls                           list the backups
   bramble backup check                        verify all backups, and report and repair damage
@@ -57,7 +59,9 @@ Examples:
   bramble backup init --second off                no second place any more
 
 The command prints the repository's key. Write it down: if all boards are lost, the backups cannot be read
-without it.";
+without it.
+
+A cluster without a schedule gets one: every night at 03:00, but not within the next three hours.";
 
 const LS: &str = "\
 Example:
@@ -123,9 +127,9 @@ pub struct Backup {
     /// Back up everything daily at this time, in this board's time zone, or "off".
     #[arg(long, value_name = "HH:MM", conflicts_with_all = ["volumes", "live", "pause"])]
     schedule: Option<String>,
-    /// Days whose last backup is kept; older ones are removed [default: unchanged, or 14].
-    #[arg(long, value_name = "DAYS", requires = "schedule")]
-    keep: Option<usize>,
+    /// Daily, weekly and monthly backups to keep [default: unchanged, or 14d,8w,12m].
+    #[arg(long, value_name = "DAYS", requires = "schedule", value_parser = schedule::parse_keep)]
+    keep: Option<Keep>,
     /// Check a part of the backups first, and remove old backups afterwards, as the schedule does.
     #[arg(long, hide = true)]
     scheduled: bool,
@@ -142,6 +146,9 @@ enum Command {
     Init {
         /// Folder on this board, or another location (see the examples).
         place: String,
+        /// Do not schedule nightly backups.
+        #[arg(long, conflicts_with = "second")]
+        no_schedule: bool,
         #[command(flatten)]
         s3: S3Options,
         #[command(flatten)]
@@ -176,17 +183,29 @@ enum Command {
     /// Let newer backups expire that a restore has passed over.
     #[command(after_help = release::EXAMPLES)]
     Release(release::Release),
+    /// End the warning of a volume that has lost files, and let its held backups expire.
+    #[command(after_help = dismiss::EXAMPLES)]
+    Dismiss {
+        /// The volume.
+        volume: String,
+    },
 }
 
 pub(crate) async fn run(backup: Backup) -> anyhow::Result<()> {
     let api_client = ApiClient::find(backup.api.clone())?;
     match backup.command {
-        Some(Command::Init { place, s3, which }) => init::init(&api_client, &place, &s3, which.into()).await,
+        Some(Command::Init {
+            place,
+            no_schedule,
+            s3,
+            which,
+        }) => init::init(&api_client, &place, &s3, which.into(), no_schedule).await,
         Some(Command::Ls(which)) => list::list(&api_client, which.into()).await,
         Some(Command::Sheet) => print_sheet(&api_client).await,
         Some(Command::Prune(which)) => prune::run(&api_client, which.into()).await,
         Some(Command::Forget(arguments)) => forget::run(&api_client, &arguments).await,
         Some(Command::Release(arguments)) => release::run(&api_client, &arguments).await,
+        Some(Command::Dismiss { volume }) => dismiss::run(&api_client, &volume).await,
         Some(Command::Rehearse { app, which }) => {
             let spec = Rehearse {
                 app,

@@ -3,6 +3,7 @@
 use anyhow::ensure;
 use clap::Args;
 use client::ApiClient;
+use model::AppSnapshot;
 use workflows::backup::held;
 
 pub(super) const EXAMPLES: &str = "\
@@ -26,13 +27,7 @@ pub(super) struct Release {
 pub(super) async fn run(api_client: &ApiClient, arguments: &Release) -> anyhow::Result<()> {
     let Release { volumes, all } = arguments;
     let released = held::release(api_client, |one| *all || volumes.contains(&one.volume)).await?;
-    for one in &released {
-        let time = one.time.strftime("%Y-%m-%d %H:%M UTC");
-        println!(
-            "The backup of {} from {time} expires as all others do.",
-            one.volume
-        );
-    }
+    print(&released);
     for name in volumes {
         ensure!(
             released.iter().any(|one| one.volume == *name),
@@ -43,4 +38,14 @@ pub(super) async fn run(api_client: &ApiClient, arguments: &Release) -> anyhow::
         println!("No backups are kept for having been passed over.");
     }
     Ok(())
+}
+
+pub(super) fn print(released: &[AppSnapshot]) {
+    for one in released {
+        let time = one.time.strftime("%Y-%m-%d %H:%M UTC");
+        println!(
+            "The backup of {} from {time} expires as all others do.",
+            one.volume
+        );
+    }
 }

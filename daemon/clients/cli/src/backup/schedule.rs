@@ -1,9 +1,11 @@
 //! `bramble backup --schedule`, and the schedule in words.
 
-use anyhow::bail;
 use client::ApiClient;
-use model::settings::backup::{FAILED, KEEP, LAST, SCHEDULE, UNFINISHED, daily};
+use model::Keep;
+use model::settings::Value as _;
+use model::settings::backup::{FAILED, LAST, SCHEDULE, UNFINISHED, daily};
 use std::path::Path;
+use workflows::backup::repository::Opened;
 use workflows::backup::{Settings, schedule};
 
 /// The link to the board's time zone.
@@ -12,15 +14,43 @@ const LOCALTIME: &str = "/etc/localtime";
 const MAX_LINKS: usize = 8;
 
 /// Schedules a daily backup in this computer's time zone, or removes the schedule.
-pub(super) async fn set(api_client: &ApiClient, time: &str, keep: Option<usize>) -> anyhow::Result<()> {
+pub(super) async fn set(api_client: &ApiClient, time: &str, keep: Option<Keep>) -> anyhow::Result<()> {
     let zone = zone(Path::new(LOCALTIME));
     let time = match time {
         "off" => None,
-        _ if keep == Some(0) => bail!("--keep 0 would remove all backups"),
         time => Some((time, zone.as_deref().unwrap_or("UTC"))),
     };
     println!("{}", describe(&schedule::set(api_client, time, keep).await?));
     Ok(())
+}
+
+/// Reads the value of `--keep`.
+pub(super) fn parse_keep(text: &str) -> Result<Keep, String> {
+    Keep::parse(text).ok_or_else(|| format!("expected {}", Keep::ALLOWED))
+}
+
+/// Sets the default schedule for a new place if that is wanted, and returns the cluster's schedule in words.
+pub(super) async fn set_up(
+    api_client: &ApiClient,
+    opened: &Opened,
+    is_wanted: bool,
+) -> anyhow::Result<String> {
+    let zone = zone(Path::new(LOCALTIME));
+    let first = match is_wanted {
+        true => schedule::set_up(api_client, zone.as_deref().unwrap_or("UTC"), opened).await?,
+        false => Settings::read(api_client).await?,
+    };
+    let mut text = format!("Schedule: {}", describe(&first));
+    if SCHEDULE.is_set(&first.labels) {
+        if opened.has_own_backups && Keep::of(&first.labels).is_some() {
+            text += "\nThe next scheduled backup removes this cluster's older backups there.";
+        }
+        text += &format!(
+            "\nTo change that: bramble backup --schedule HH:MM --keep {}, or --schedule off",
+            Keep::DEFAULT
+        );
+    }
+    Ok(text)
 }
 
 /// The name of the time zone that a link points to. In the image, the link points to another link.
@@ -50,9 +80,7 @@ pub(super) fn describe_place(first: &Settings, place: &Settings) -> String {
         Some((time, zone)) => format!("daily at {time} ({zone})"),
         None => format!("on the schedule {schedule}"),
     };
-    if let Some(days) = KEEP.get(&first.labels) {
-        text += &format!(", kept for {days} days");
-    }
+    text += &format!(", {}", Keep::in_words(Keep::of(&first.labels)));
     match (LAST.get(&place.labels), FAILED.get(&place.labels)) {
         (Some(last), Some(reason)) => text + &format!("\nThe last backup, at {last}, failed: {reason}"),
         (Some(last), None) if UNFINISHED.is_set(&place.labels) => {

@@ -8,15 +8,12 @@ use crate::refusal::{Refusal, at, mistake, of_workflow};
 use client::ApiClient;
 use management::api;
 use management::{Backup, OperationSpec, Rehearse};
-use model::BackupPlace;
 use model::errdefs::Error;
+use model::{BackupPlace, Keep};
 use serde_json::{Value, json};
 use workflows::backup::disaster_recovery::{self, Choice};
 use workflows::backup::restore::{self, Wanted};
 use workflows::backup::{Settings, key, repository, restore_app, schedule, snapshots};
-
-/// The time of the nightly backup that a new repository gets.
-pub(crate) const USUAL_TIME: &str = "03:00";
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(model::AccessRole::Admin)?;
@@ -29,6 +26,11 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
             let released = workflows::backup::held::release(client, |one| one.volume == volume).await;
             released.map_err(of_workflow)?;
             return Ok("Those backups now expire as all others do.".into());
+        }
+        "dismiss-loss" => {
+            let released = workflows::backup::held::dismiss_loss(client, form.required("volume")?).await;
+            released.map_err(of_workflow)?;
+            return Ok("The backups from before the loss now expire as all others do.".into());
         }
         "end-second" => {
             let second = Settings::of(client, BackupPlace::Second)
@@ -104,8 +106,13 @@ async fn back_up(context: &Context, client: &ApiClient, form: &Fields) -> Result
 }
 
 async fn schedule(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
-    let (time, days) = (form.required("time")?, form.number("days", 1..=3650)?);
-    let set = schedule::set(client, Some((time, zone(form)?)), Some(days.into())).await;
+    let time = form.required("time")?;
+    let keep = Keep {
+        days: form.number("days", 1..=3650)?.into(),
+        weeks: form.number("weeks", 0..=520)?.into(),
+        months: form.number("months", 0..=1200)?.into(),
+    };
+    let set = schedule::set(client, Some((time, zone(form)?)), Some(keep)).await;
     set.map_err(|error| mistake(of_workflow(error), Some("time")))?;
     Ok(format!("Everything is backed up daily at {time}.").into())
 }
@@ -185,7 +192,7 @@ async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     let opened = opened.map_err(refusal)?;
     let opened = opened
         .ok_or_else(|| at("key")(Error::invalid("This place already has backups. Enter their key.")))?;
-    if let Some(listing) = opened.of_others.filter(|_| form.act() != "share") {
+    if let Some(listing) = opened.of_others.as_ref().filter(|_| form.act() != "share") {
         return Ok(Reply::Shown(html::repository::choice_of_cluster(
             &listing.snapshots,
             &settings.access,
@@ -205,7 +212,7 @@ async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
         ),
     };
     if form.is_set("nightly") {
-        schedule::set(client, Some((USUAL_TIME, zone)), None)
+        schedule::set_up(client, zone, &opened)
             .await
             .map_err(of_workflow)?;
     }

@@ -146,11 +146,17 @@ fn marks(view: &View<'_>, status: &AppStatus) -> Markup {
         .titled_volumes()
         .map(|(_, volume)| volume.last_backup.as_ref().map(|backup| backup.time));
     let rehearsals = status.app.rehearsals.clone().unwrap_or_default();
-    let proved = match (rehearsals.failure, rehearsals.proved_at) {
+    let proved = match (&rehearsals.failure, rehearsals.proved_at) {
         (Some(_), _) => (Level::Warm, "Proof failed"),
+        (None, Some(_)) if rehearsals.is_proof_old(view.now) => (Level::Warm, "Proof is old"),
         (None, Some(_)) if rehearsals.left_out.is_empty() => (Level::Well, "Proved"),
         (None, Some(_)) => (Level::Well, "Proved in part"),
         (None, None) => (Level::Quiet, "Not proved"),
+    };
+    let age = if status.old_backups.is_empty() {
+        Level::Well
+    } else {
+        Level::Warm
     };
     let mark = |level: Level, text: &str| html! { li class=(level.class()) { (text) } };
     html! {
@@ -159,8 +165,9 @@ fn marks(view: &View<'_>, status: &AppStatus) -> Markup {
             @match backups.min() {
                 None => {}
                 Some(None) => (mark(Level::Warm, "No backup")),
-                Some(Some(time)) => { (mark(Level::Well, &format!("Saved {}", ago(time, view.now)))) (mark(proved.0, proved.1)) }
+                Some(Some(time)) => { (mark(age, &format!("Saved {}", ago(time, view.now)))) (mark(proved.0, proved.1)) }
             }
+            @if !status.shrunk_volumes.is_empty() { (mark(Level::Warm, "Has lost files")) }
             @if status.survives() { (mark(Level::Well, "Survives a lost board")) } @else { (mark(Level::Quiet, "Stops with its board")) }
         }
     }

@@ -4,7 +4,6 @@ use super::forms::{Target, input, select};
 use super::parts::{self, count, fact, fold, head, joined, section};
 use super::put_back::{self, VolumeBackups};
 use super::{activity, conditions, member, repository};
-use crate::actions::backups::USUAL_TIME;
 use crate::actions::files::snapshot_field;
 use crate::app::Object;
 use crate::boards::{Level, size};
@@ -12,9 +11,10 @@ use crate::lookups::Query;
 use crate::place::link;
 use crate::view::View;
 use maud::{Markup, html};
-use model::settings::backup::{APPEND_ONLY, FOREIGN, KEEP, REPOSITORY, SCHEDULE, daily};
-use model::{BackupPlace, ConditionKind, Labels, Secret, SubjectKind};
+use model::settings::backup::{APPEND_ONLY, FOREIGN, REPOSITORY, SCHEDULE, daily};
+use model::{BackupPlace, ConditionKind, Keep, Labels, Secret, SubjectKind};
 use std::collections::BTreeMap;
+use workflows::backup::schedule::USUAL_TIME;
 use workflows::backup::{Snapshot, without_login};
 
 pub(super) const TO: &str = "/act/backups";
@@ -38,20 +38,20 @@ pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
                 Ok(None) => {
                     p.note { "No backups are set up. If a card fails, its files are lost." }
                     @if view.is_admin() { p { "Are these new boards, after the old ones were lost? Enter the old place and its key below." } }
-                    @if view.is_admin() { (repository::choices(view, BackupPlace::First, true)) }
+                    @if view.is_admin() { (repository::choices(view, BackupPlace::First)) }
                 }
                 Err(note) => (note),
             }
         },
         _ if !view.is_admin() => return None,
         ["place"] => {
-            html! { (head("Another place for backups", ABOVE, html! {})) (repository::choices(view, BackupPlace::First, false)) }
+            html! { (head("Another place for backups", ABOVE, html! {})) (repository::choices(view, BackupPlace::First)) }
         }
         ["second"] => {
             html! {
                 (head("A second place for backups", ABOVE, html! {}))
                 p { "It gets all backups too, with the same key. A place outside your home survives a fire." }
-                (repository::choices(view, BackupPlace::Second, false))
+                (repository::choices(view, BackupPlace::Second))
             }
         }
         ["key"] => repository::key(view),
@@ -63,19 +63,24 @@ pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
 }
 
 fn overview(view: &View<'_>, labels: &Labels) -> Markup {
-    let (cron, days) = (SCHEDULE.get(labels), KEEP.get(labels).unwrap_or(14).to_string());
-    let (daily, days) = (cron.as_deref().and_then(daily), days.as_str());
+    let (cron, keep) = (SCHEDULE.get(labels), Keep::of(labels));
+    let (daily, kept) = (cron.as_deref().and_then(daily), Keep::in_words(keep));
+    let offered = keep.unwrap_or(Keep::DEFAULT);
+    let [days, weeks, months] = [offered.days, offered.weeks, offered.months].map(|count| count.to_string());
     let schedule = match (&daily, &cron) {
-        (Some((time, zone)), _) => format!("Daily at {time} ({zone}), kept for {days} days"),
-        (None, Some(cron)) => format!("{cron}, kept for {days} days"),
+        (Some((time, zone)), _) => format!("Daily at {time} ({zone}), {kept}"),
+        (None, Some(cron)) => format!("{cron}, {kept}"),
         (None, None) => "None: backups are only made by hand".to_owned(),
     };
     let fields = html! {
         (input("Time", "time").kind("time").value(daily.as_ref().map_or(USUAL_TIME, |(time, _)| time)).hint(view.zone).required())
-        (input("Days to keep", "days").kind("number").value(days).required())
+        (input("Daily backups to keep", "days").kind("number").value(&days).required())
+        (input("Weekly backups to keep", "weeks").kind("number").value(&weeks).required())
+        (input("Monthly backups to keep", "months").kind("number").value(&months).required())
     };
     let is_shown = |condition: &model::Condition| {
         condition.subject.kind == SubjectKind::Backups && condition.kind != ConditionKind::NoBackup
+            || condition.kind == ConditionKind::VolumeShrunk
     };
     let secrets = view.secrets().unwrap_or_default();
     let second = secrets

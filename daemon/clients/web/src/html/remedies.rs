@@ -8,6 +8,8 @@ use management::api;
 use maud::{Markup, html};
 use model::{Condition, Remedy, RemedyAction as Action, Service, SubjectKind};
 
+const LOSS_DISMISSED: &str = "The backups from before the loss expire as all others do. They may have the only copy of the missing files.";
+
 fn service<'a>(view: &View<'a>, condition: &Condition) -> Option<&'a Service> {
     view.state
         .services
@@ -69,6 +71,10 @@ fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Reme
         Action::ReleaseBackups => {
             Target(backups::TO, &[("volume", target)]).buttons(id, &[("release", "I don't need them")])
         }
+        Action::SettleLoss => html! {
+            a.button href=(link(&["backups", "volume", subject.name.as_str(), target.as_str()])) { "See the backup" }
+            (Target(backups::TO, &[("volume", subject.name.as_str())]).confirm(id, LOSS_DISMISSED, ("dismiss-loss", "Dismiss")))
+        },
         Action::BackUp => Target(backups::TO, &[("volume", target)]).buttons(id, &[("run", "Back up now")]),
         _ => return None,
     })

@@ -1,25 +1,28 @@
 //! Choosing the place for backups, and their key.
 
-use super::backups::{ABOVE, TO};
+use super::backups::{ABOVE, TO, settings};
 use super::forms::{Target, check_box, input, select};
 use super::parts::{fact, fold, head, section};
 use super::storage;
-use crate::actions::backups::USUAL_TIME;
 use crate::lookups::Query;
 use crate::view::View;
 use maud::{Markup, html};
+use model::settings::backup::SCHEDULE;
 use model::{BackupPlace, DiskState, Snapshot, Timestamp};
 use serde_json::Value;
 use workflows::backup::disaster_recovery;
+use workflows::backup::schedule::USUAL_TIME;
 use workflows::backup::sheet::Sheet;
 
-/// A form for each kind of place. `is_first`: the cluster has no schedule to keep.
-pub(super) fn choices(view: &View<'_>, which: BackupPlace, is_first: bool) -> Markup {
+/// A form for each kind of place.
+pub(super) fn choices(view: &View<'_>, which: BackupPlace) -> Markup {
+    let secrets = view.secrets().unwrap_or_default();
+    let has_schedule = settings(&secrets).is_some_and(|labels| SCHEDULE.is_set(labels));
     let form = |kind: &str, summary: &str, fields: Markup| {
         let fields = html! {
             (fields)
             (input("Key", "key").kind("password").hint("Only if this place already has backups"))
-            @if which.is_first() { (check_box(&format!("Back up every night at {USUAL_TIME}"), "nightly", is_first)) }
+            @if which.is_first() && !has_schedule { (check_box(&format!("Back up every night at {USUAL_TIME}"), "nightly", true)) }
         };
         let button = if kind == "sftp" {
             ("introduce", "Connect")

@@ -32,6 +32,7 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
             @if status.titled_volumes().next().is_some() { dl.facts { @for (title, volume) in status.titled_volumes() { (fact(&title, &place(view, volume))) } } }
             @for gap in status.backup_gaps(&|time| format!("on {}", view.time(time))) { p { (gap) } }
             @if status.titled_volumes().any(|(_, volume)| volume.last_backup.is_some()) { (proof(view, &status)) }
+            @for warning in status.backup_warnings(view.now) { p.note { (warning) } }
             @if view.is_admin() && !is_whole { (recovery(view, &status, "continue-app")) }
             @if status.app.unfinished_restore.is_none() {
                 @if view.may_deploy() { (run_buttons(target, &status)) }

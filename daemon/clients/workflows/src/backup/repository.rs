@@ -15,6 +15,8 @@ pub struct Opened {
     pub is_new: bool,
     /// True if its folder is on the board's system disk.
     pub is_on_system_disk: bool,
+    /// True if it has snapshots of this cluster, which a schedule would prune.
+    pub has_own_backups: bool,
     /// Its snapshots, if they are all of other clusters.
     pub of_others: Option<Listing>,
 }
@@ -94,6 +96,9 @@ pub async fn open(
     Ok(Some(Opened {
         is_new: made.created,
         is_on_system_disk: made.on_system_disk,
+        has_own_backups: listing
+            .as_ref()
+            .is_some_and(|listing| listing.snapshots.iter().any(|one| listing.is_own(one))),
         of_others: listing.filter(|listing| listing.stranger().is_some()),
     }))
 }

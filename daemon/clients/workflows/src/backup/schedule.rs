@@ -1,22 +1,55 @@
 //! The backup schedule: a cron expression that the leader follows.
 
+use super::repository::Opened;
 use super::settings::Settings;
 use anyhow::{Context as _, bail};
 use client::ApiClient;
-use model::Labels;
-use model::settings::backup::{FAILED, FAILURES, FOREIGN, KEEP, LAST, SCHEDULE, UNFINISHED};
+use model::settings::backup::{
+    FAILED, FAILURES, FOREIGN, LAST, NOT_BEFORE, SCHEDULE, START_DELAY, UNFINISHED,
+};
+use model::{Keep, Labels, Timestamp};
 
-/// Default retention, in days.
-const DEFAULT_DAYS: usize = 14;
+/// The time of the nightly backup that a new place gets.
+pub const USUAL_TIME: &str = "03:00";
 
-/// Schedules a daily backup at `HH:MM` in a time zone, or removes the schedule. `keep`: the retention in days. Returns the new settings.
+/// Gives the first place, which was just stored, the default schedule unless it has a schedule. Returns its settings.
+///
+/// # Errors
+/// If the leader rejects the change.
+pub async fn set_up(api_client: &ApiClient, zone: &str, opened: &Opened) -> anyhow::Result<Settings> {
+    let mut settings = Settings::read(api_client).await?;
+    if !SCHEDULE.is_set(&settings.labels) {
+        let start = Timestamp::now().checked_add(START_DELAY)?;
+        add_default(
+            &mut settings.labels,
+            cron(USUAL_TIME, zone)?,
+            start,
+            opened.has_own_backups,
+        );
+        settings.write_labels(api_client).await?;
+    }
+    Ok(settings)
+}
+
+/// The owner has not asked for this schedule, so it prunes no existing backups, and still waits at another cluster's place.
+fn add_default(labels: &mut Labels, schedule: String, start: Timestamp, has_own_backups: bool) {
+    let foreign = FOREIGN.get(labels);
+    change_labels(labels, Some(schedule), None);
+    FOREIGN.set(labels, foreign);
+    NOT_BEFORE.set(labels, Some(start));
+    if has_own_backups {
+        Keep::store(None, labels);
+    }
+}
+
+/// Schedules a daily backup at `HH:MM` in a time zone, or removes the schedule. Returns the new settings.
 ///
 /// # Errors
 /// If the time is invalid, or backups are not set up.
 pub async fn set(
     api_client: &ApiClient,
     daily: Option<(&str, &str)>,
-    keep: Option<usize>,
+    keep: Option<Keep>,
 ) -> anyhow::Result<Settings> {
     let mut settings = Settings::read(api_client).await?;
     let schedule = daily.map(|(time, zone)| cron(time, zone));
@@ -28,9 +61,10 @@ pub async fn set(
 /// Sets or removes the schedule. The time of the last backup is cleared, so the leader counts from this change.
 ///
 /// Without `keep`, the retention is unchanged: a shorter default would make the next backup delete backups that the user still wants.
-fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<usize>) {
+fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<Keep>) {
     for label in [
         LAST.label,
+        NOT_BEFORE.label,
         FAILED.label,
         FAILURES.label,
         UNFINISHED.label,
@@ -39,7 +73,10 @@ fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<usi
         labels.remove(label);
     }
     if schedule.is_some() {
-        KEEP.set(labels, keep.or(KEEP.get(labels)).or(Some(DEFAULT_DAYS)));
+        let is_first = !SCHEDULE.is_set(labels) && Keep::of(labels).is_none();
+        if let Some(keep) = keep.or(is_first.then_some(Keep::DEFAULT)) {
+            Keep::store(Some(keep), labels);
+        }
     }
     SCHEDULE.set(labels, schedule);
 }
@@ -67,15 +104,15 @@ mod tests {
         let mut settings = Settings::new(String::new(), String::new());
         let mut kept = |schedule: Option<&str>, keep: Option<usize>| {
             let schedule = schedule.map(str::to_owned);
-            change_labels(&mut settings.labels, schedule, keep);
-            SCHEDULE.get(&settings.labels).and(KEEP.get(&settings.labels))
+            change_labels(&mut settings.labels, schedule, keep.map(Keep::daily));
+            SCHEDULE.get(&settings.labels).and(Keep::of(&settings.labels))
         };
-        assert_eq!(kept(Some("@daily"), None), Some(14));
-        assert_eq!(kept(Some("@daily"), Some(60)), Some(60));
-        assert_eq!(kept(Some("@hourly"), None), Some(60));
+        assert_eq!(kept(Some("@daily"), None), Some(Keep::DEFAULT));
+        assert_eq!(kept(Some("@daily"), Some(60)), Some(Keep::daily(60)));
+        assert_eq!(kept(Some("@hourly"), None), Some(Keep::daily(60)));
         // The schedule was off for a while.
         assert_eq!(kept(None, None), None);
-        assert_eq!(kept(Some("@daily"), None), Some(60));
+        assert_eq!(kept(Some("@daily"), None), Some(Keep::daily(60)));
     }
 
     #[test]
@@ -87,6 +124,23 @@ mod tests {
         assert_eq!(cron("23:59", "UTC").unwrap(), "CRON_TZ=UTC 59 23 * * *");
         for wrong in ["", "3", "24:00", "12:60", "-1:00", "daily"] {
             assert!(cron(wrong, "UTC").is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn the_default_schedule_leaves_existing_backups_alone() {
+        for (has_own_backups, keep) in [(false, Some(Keep::DEFAULT)), (true, None)] {
+            let mut labels = Labels::new();
+            FOREIGN.set(&mut labels, Some("then".to_owned()));
+            add_default(
+                &mut labels,
+                "@daily".to_owned(),
+                Timestamp::UNIX_EPOCH,
+                has_own_backups,
+            );
+            assert!(SCHEDULE.is_set(&labels) && FOREIGN.is_set(&labels) && NOT_BEFORE.is_set(&labels));
+            change_labels(&mut labels, Some("@hourly".to_owned()), None);
+            assert_eq!((Keep::of(&labels), NOT_BEFORE.get(&labels)), (keep, None));
         }
     }
 }

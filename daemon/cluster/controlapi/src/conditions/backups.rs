@@ -3,14 +3,13 @@
 use crate::ClusterView;
 use management::is_of_rehearsal;
 use model::settings::backup::{
-    DAMAGED, FAILED, FOREIGN, HELD, ID, LAST, REPOSITORY, SCHEDULE, UNFINISHED, UNREPAIRED,
+    DAMAGED, FAILED, FOREIGN, LAST, REPOSITORY, SCHEDULE, UNFINISHED, UNREPAIRED, counted_from,
 };
 use model::{
     BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, RemedyAction, Secret, Subject,
     Timestamp, first_names, is_being_filled,
 };
 use spec::Schedule;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The time by which a scheduled backup may begin late, in seconds.
@@ -47,38 +46,6 @@ pub(super) fn conditions(cluster: &ClusterView) -> impl Iterator<Item = Conditio
                 .map(|(node, names)| of_untrusted_worker(&node, &names)),
         )
         .map(|condition| condition.about(Subject::backups()))
-        .chain(of_passed_over(cluster))
-}
-
-/// Offers each volume's newest snapshot that a restore has passed over, while its repository is one of the places.
-fn of_passed_over(cluster: &ClusterView) -> Vec<Condition> {
-    let secret = |place| cluster.view.backup_place(place);
-    let held = secret(BackupPlace::First).and_then(|first| HELD.get(&first.spec));
-    let mut newest = BTreeMap::new();
-    for one in held.unwrap_or_default().0 {
-        let has_it = |place: &BackupPlace| {
-            let id = secret(*place).and_then(|secret| ID.get(&secret.spec));
-            one.repository.is_empty() || id.as_ref() == Some(&one.repository)
-        };
-        if let Some(place) = BackupPlace::ALL.into_iter().find(has_it) {
-            newest.insert(one.backup.volume.clone(), (one.backup, place));
-        }
-    }
-    let all = newest.into_iter().map(|(name, (backup, place))| {
-        let text = format!(
-            "a restore passed over its newer backup from {}, which is not part of a complete backup of its app, and is kept",
-            backup.time.strftime("%Y-%m-%d %H:%M UTC")
-        );
-        let advice = format!(
-            "\"{}\" restores it beside the volume, \"bramble backup release {name}\" lets it expire",
-            backup.restore_command(place)
-        );
-        Condition::new(ConditionKind::BackupPassedOver, text)
-            .about(Subject::volume(&name))
-            .advise(advice)
-            .offer(RemedyAction::ReleaseBackups, &name)
-    });
-    all.collect()
 }
 
 /// The workers that are not trusted and have volumes to save, with those volumes.
@@ -181,7 +148,7 @@ fn of_schedule(
         );
     }
     let schedule = Schedule::parse(&schedule?).ok()?;
-    let began = last.unwrap_or(secret.meta.updated_at);
+    let began = counted_from(secret, first, cluster.now);
     let (due, limit) = match UNFINISHED.get(&secret.spec) {
         Some(_) => (began, DURATION_LIMIT),
         // It waits for the backup at the other place, or for the restore of the cluster.

@@ -2,10 +2,12 @@
 
 mod alerts;
 mod apps;
+mod backup_age;
 mod backups;
 mod boards;
 mod certificates;
 mod data;
+mod held_backups;
 mod image_updates;
 mod local_volumes;
 mod releases;
@@ -55,6 +57,8 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     all.extend(local_volumes::conditions(cluster));
     all.extend(replicated_volumes::conditions(cluster, rng));
     all.extend(backups::conditions(cluster));
+    all.extend(backup_age::conditions(cluster));
+    all.extend(held_backups::conditions(cluster));
     all.extend(releases::condition(cluster));
     all.extend(certificates::conditions(cluster));
     all.extend(remote::conditions(cluster));

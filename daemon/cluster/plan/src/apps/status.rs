@@ -4,9 +4,9 @@ use super::data::{self, AppData, complete_copies, is_gone};
 use crate::constraint_enforcer::{can_hold, reserved};
 use crate::draft::{Draft, takes_tasks};
 use crate::scheduler::NodeSet;
-use crate::{Reports, board_constraints};
+use crate::{BackupAge, Reports, board_constraints};
 use management::{AppStatus, AppVersion, AppVolume};
-use model::{Node, NodeId, NodeRole, Service, TaskState, Timestamp, first_names};
+use model::{BackupPlace, HeldSnapshot, Node, NodeId, NodeRole, Service, TaskState, Timestamp, first_names};
 use rand::Rng;
 use state::View;
 use std::cmp::Reverse;
@@ -31,6 +31,7 @@ pub fn app_statuses(
     for name in versions.keys().chain(with_images.map(|app| &app.name)) {
         members.entry(name.clone()).or_default();
     }
+    let (age, held) = (BackupAge::new(view, now), view.held_snapshots());
     let wanted = members.iter().filter(|(name, _)| is_wanted(name));
     wanted
         .map(|(name, members)| AppStatus {
@@ -40,10 +41,39 @@ pub fn app_statuses(
                 .collect(),
             ..status(&draft, name, versions.remove(name), members)
         })
+        .map(|status| with_backup_warnings(status, &age, &held))
         .collect()
 }
 
-/// The status without the entrances, which no rule of the planner reads.
+fn with_backup_warnings(
+    status: AppStatus,
+    age: &BackupAge,
+    held: &[(BackupPlace, HeldSnapshot)],
+) -> AppStatus {
+    let (mut old_backups, mut shrunk_volumes) = (Vec::new(), Vec::new());
+    for (title, volume) in status.titled_volumes() {
+        if volume
+            .last_backup
+            .as_ref()
+            .is_some_and(|backup| age.is_old(backup.time))
+        {
+            old_backups.push(title.clone());
+        }
+        if held
+            .iter()
+            .any(|(_, one)| one.lost.is_some() && one.backup.volume == volume.name)
+        {
+            shrunk_volumes.push(title);
+        }
+    }
+    AppStatus {
+        old_backups,
+        shrunk_volumes,
+        ..status
+    }
+}
+
+/// The status without the entrances and the warnings of backups, which no rule of the planner reads.
 pub(crate) fn status(
     draft: &Draft<'_>,
     name: &str,
@@ -92,6 +122,8 @@ pub(crate) fn status(
         containers,
         container_services,
         entrances: Vec::new(),
+        old_backups: Vec::new(),
+        shrunk_volumes: Vec::new(),
         volumes: volumes(draft, &data),
         shared_volumes: data
             .saved_volumes()
@@ -104,7 +136,7 @@ pub(crate) fn status(
         risks,
         lacks_managers: managers.filter(|node| !is_gone(draft, &node.id)).count() < SAFE_MANAGERS,
         lost_boards: lost_boards(draft, members, &data),
-        absent_places: model::BackupPlace::ALL
+        absent_places: BackupPlace::ALL
             .into_iter()
             .filter_map(|place| Some((place, crate::operations::absent_board(draft, place)?)))
             .collect(),

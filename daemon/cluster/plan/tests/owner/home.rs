@@ -59,6 +59,10 @@ pub struct Home {
     /// The anonymous volumes that the boards have.
     pub anonymous: Vec<SavedVolume>,
     pub jobs: Jobs,
+    /// The number of files that backups find in `photos`.
+    photos: u64,
+    /// The snapshots from before the losses of photos.
+    before_losses: Vec<String>,
     /// The volumes that were restored since the app last ran, each with [`Snapshot::step`].
     rewound: BTreeMap<String, usize>,
     /// The first step of a backup since the volumes have last changed, while no program runs on them.
@@ -107,6 +111,8 @@ impl Home {
             unreadable: None,
             anonymous: Vec::new(),
             jobs: Jobs::default(),
+            photos: 0,
+            before_losses: Vec::new(),
             rewound: BTreeMap::new(),
             idle_step: None,
             saved_mixtures: Vec::new(),

@@ -2,6 +2,7 @@
 //!
 //! - no program has run without its records, unless the owner agreed to a restore;
 //! - restored data is of one moment, and after a failed update from before that update;
+//! - the backup from before a loss of files is still held;
 //! - whatever was wrong had a condition, and its remedy has brought the app back.
 //!
 //! [`concurrent`] has an owner who does not wait. `OWNER_SEEDS=100..200` runs other seeds.
@@ -23,7 +24,7 @@ const STEPS_PER_SEED: usize = 10;
 
 type Step = fn(&mut Home, &mut StdRng);
 
-const STEPS: [(&str, Step); 16] = [
+const STEPS: [(&str, Step); 17] = [
     ("edit, and roll back", edit),
     ("rename a volume", rename),
     ("update", update),
@@ -38,6 +39,7 @@ const STEPS: [(&str, Step); 16] = [
     ("protect", protect),
     ("back up, and restore", restore),
     ("rehearse", rehearse),
+    ("lose photos", |home, _| home.lose_photos()),
     ("lose all", lose_all),
     ("change the leader", |home, _| home.simulated.new_leader()),
 ];
@@ -60,6 +62,7 @@ fn an_owner_keeps_the_apps_data_whatever_the_order() {
             println!("seed {seed}: {name}");
             step(home, rng);
             home.until_running();
+            home.check_holds();
             assert!(
                 home.migrated.is_empty(),
                 "the app runs on the data of a failed release: {:?}",

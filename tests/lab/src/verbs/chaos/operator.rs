@@ -56,6 +56,8 @@ impl<'a> Operator<'a> {
             slow_work::begin(lab)?;
         }
         let repository = Repository::init(lab, lab.board(1))?;
+        // A clock that jumps ahead would start a backup that the seed has not chosen.
+        bramble(lab.board(1), &["backup", "--schedule", "off"]).ok()?;
         bramble(lab.board(1), &["backup"]).ok()?;
         let mut operator = Operator {
             lab,

@@ -249,7 +249,7 @@ pub const SECOND_TIER: [&Part; 37] = [
     },
     &Part {
         name: "e2e-restores",
-        covers: "Restores with a power cut at each step, anonymous volumes, folders that are put back, the loss of the board with the backups",
+        covers: "Restores with a power cut at each step, anonymous volumes, folders that are put back, an emptied volume, the loss of the board with the backups",
         minutes: 4,
         needs: &[&BUILD],
         paths: &[&[
@@ -260,10 +260,13 @@ pub const SECOND_TIER: [&Part; 37] = [
             "daemon/storage/disks",
             "daemon/storage/volumes",
             "tests/e2e/tests/backup_disk",
+            "tests/e2e/tests/backup_warnings",
             "tests/e2e/tests/put_back",
             "tests/e2e/tests/restores",
         ]],
-        work: Work::Clusters("package(bramble-e2e) and test(/^(backup_disk|put_back|restores)::/)"),
+        work: Work::Clusters(
+            "package(bramble-e2e) and test(/^(backup_disk|backup_warnings|put_back|restores)::/)",
+        ),
     },
     &Part {
         name: "e2e-review",

@@ -14,6 +14,7 @@ mod anonymous;
 pub(super) mod apps;
 pub(super) mod checks;
 pub(super) mod data_disk;
+mod losses;
 pub(super) mod records;
 pub(super) mod schedule;
 pub(super) mod steps;
@@ -239,7 +240,8 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step:
             anonymous::absorb(draft, operation, (spec, share), saved);
         }
     }
-    record_volumes(draft, operation, (spec, step), volumes);
+    record_volumes(draft, operation, (spec, step), volumes.clone());
+    losses::detect(draft, operation, step, &volumes);
 }
 
 /// Notes the volumes that a step has attempted, and records the complete backups of named volumes.

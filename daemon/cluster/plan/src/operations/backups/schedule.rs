@@ -6,8 +6,10 @@ use crate::operations::Failure;
 use crate::operations::claims::{self, Resource};
 use jiff::SignedDuration;
 use management::{Backup, Operation, OperationSpec, Phase};
-use model::BackupPlace;
-use model::settings::backup::{FAILED, FAILURES, FOREIGN, KEEP, LAST, SCHEDULE, UNFINISHED};
+use model::settings::backup::{
+    FAILED, FAILURES, FOREIGN, KEEP, LAST, RETENTION, SCHEDULE, UNFINISHED, counted_from, not_before,
+};
+use model::{BackupPlace, Keep};
 use spec::Schedule;
 use std::time::Duration;
 
@@ -19,11 +21,19 @@ const MAX_DURATION: SignedDuration = SignedDuration::from_hours(23);
 const CHECK_INTERVAL: Duration = Duration::from_secs(300);
 /// Characters of a failure's reason that a label keeps.
 const MAX_REASON: usize = 1000;
+/// So many days that no daily backup is removed.
+const ALL_DAYS: usize = 36_500;
 
-/// The days that are kept, if there is a schedule.
+/// The days for the step that prunes, if the schedule has a retention. A leader of protocol 3 may take that step over, and must not remove
+/// the backups that only [`RETENTION`] keeps.
 pub(super) fn kept_days(draft: &Draft<'_>) -> Option<usize> {
-    draft.backup_setting(BackupPlace::First, SCHEDULE)?;
-    draft.backup_setting(BackupPlace::First, KEEP)
+    let settings = &draft.backup_secret(BackupPlace::First)?.spec;
+    SCHEDULE.get(settings).and(Keep::of(settings))?;
+    Some(
+        KEEP.get(settings)
+            .filter(|_| !RETENTION.is_set(settings))
+            .unwrap_or(ALL_DAYS),
+    )
 }
 
 /// Starts a scheduled backup that is due. The places take turns.
@@ -37,7 +47,10 @@ pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
 }
 
 fn apply_to(draft: &mut Draft<'_>, place: BackupPlace, schedule: &Schedule) {
-    let Some(secret) = draft.backup_secret(place) else {
+    let Some((secret, first)) = draft
+        .backup_secret(place)
+        .zip(draft.backup_secret(BackupPlace::First))
+    else {
         return;
     };
     if draft.backup_setting(place, FOREIGN).is_some()
@@ -46,14 +59,14 @@ fn apply_to(draft: &mut Draft<'_>, place: BackupPlace, schedule: &Schedule) {
         return;
     }
     let (now, changed) = (draft.now, secret.meta.updated_at);
-    // Before the first backup, the labels' last change is when the schedule was set. The boards may be off at the scheduled time every
-    // night.
-    let last = draft.backup_setting(place, LAST).unwrap_or(changed);
+    // The boards may be off at the scheduled time every night.
+    let last = counted_from(secret, first, now);
+    let has_started = not_before(first, now).is_none_or(|start| start <= now);
     let backoff = failures(draft, place)
         .checked_sub(1)
         .and_then(|retry| BACKOFF.get(retry));
     let retry_at = backoff.map(|backoff| wait(changed, *backoff, now));
-    if schedule.is_due(last, now, 2 * CHECK_INTERVAL) {
+    if has_started && schedule.is_due(last, now, 2 * CHECK_INTERVAL) {
         draft.set_backup_setting(place, LAST, Some(now));
         draft.set_backup_setting(place, FAILURES, None);
         return begin(draft, place, "started on schedule");

@@ -7,6 +7,30 @@ use model::*;
 use rand::RngExt as _;
 
 impl Home {
+    /// Photos are added and saved, and are gone at the next backup.
+    pub fn lose_photos(&mut self) {
+        self.photos = 200;
+        self.back_up();
+        let last = self
+            .listing
+            .iter()
+            .rfind(|one| one.volume() == Some("photos") && !one.twin);
+        self.before_losses.push(last.unwrap().id.clone());
+        self.photos = 0;
+        self.back_up();
+    }
+
+    /// Checks that exactly the losses are warned of, and that no prune would remove the backups from before them.
+    #[track_caller]
+    pub fn check_holds(&self) {
+        let protected = controlapi::apps::protected_snapshots(&self.simulated.view);
+        assert!(
+            self.before_losses.iter().all(|id| protected.contains(id)),
+            "{protected:?}"
+        );
+        assert_eq!(self.is_told("volume-shrunk"), !self.before_losses.is_empty());
+    }
+
     pub(super) fn note_swaps(&mut self) {
         for restore in std::mem::take(&mut self.simulated.disks.swapped) {
             self.note_restored(&restore);
@@ -140,6 +164,7 @@ impl Home {
                     ..Default::default()
                 });
                 saved.push(SavedVolume {
+                    files: if name == "photos" { self.photos } else { 1 },
                     name,
                     node: node.clone(),
                     snapshot: (!incomplete).then_some(id),

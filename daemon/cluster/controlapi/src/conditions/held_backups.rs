@@ -1,0 +1,75 @@
+//! Conditions of volumes whose backups are held for the owner, while their repository is one of the places.
+
+use crate::ClusterView;
+use model::{BackupPlace, Condition, ConditionKind, HeldSnapshot, RemedyAction, Subject, size_in_words};
+use std::collections::BTreeMap;
+
+const TIME: &str = "%Y-%m-%d %H:%M UTC";
+
+/// One volume's snapshots, the oldest first.
+type Held = Vec<(BackupPlace, HeldSnapshot)>;
+
+pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
+    let mut by_volume: BTreeMap<String, Held> = BTreeMap::new();
+    for (place, one) in cluster.view.held_snapshots() {
+        by_volume
+            .entry(one.backup.volume.clone())
+            .or_default()
+            .push((place, one));
+    }
+    let all = by_volume
+        .iter()
+        .flat_map(|(name, held)| [of_passed_over(name, held), of_loss(name, held)]);
+    all.flatten().collect()
+}
+
+/// Offers the newest snapshot that a restore has passed over.
+fn of_passed_over(name: &str, held: &Held) -> Option<Condition> {
+    let (place, HeldSnapshot { backup, .. }) = held.iter().rfind(|(_, one)| one.lost.is_none())?;
+    let text = format!(
+        "a restore passed over its newer backup from {}, which is not part of a complete backup of its app, and is kept",
+        backup.time.strftime(TIME)
+    );
+    let advice = format!(
+        "\"{}\" restores it beside the volume, \"bramble backup release {name}\" lets it expire",
+        backup.restore_command(*place)
+    );
+    let condition = Condition::new(ConditionKind::BackupPassedOver, text).about(Subject::volume(name));
+    Some(condition.advise(advice).offer(RemedyAction::ReleaseBackups, name))
+}
+
+/// Offers the newest snapshot that has nearly all that was lost: the last backup after a sudden loss, and the peak after a gradual loss.
+fn of_loss(name: &str, held: &Held) -> Option<Condition> {
+    let all = || {
+        held.iter()
+            .filter_map(|(place, one)| Some((*place, &one.backup, one.lost?)))
+    };
+    let files = all().map(|(.., lost)| lost.files).max()?;
+    let bytes = all().map(|(.., lost)| lost.bytes).max()?;
+    let is_near = |part: u64, most: u64| part >= most - most / 10;
+    let (place, backup, lost) = all().max_by_key(|(place, _, lost)| {
+        (
+            is_near(lost.files, files),
+            is_near(lost.bytes, bytes),
+            place.is_first(),
+        )
+    })?;
+    let amount = match (lost.files, size_in_words(lost.bytes)) {
+        (0 | 1, size) => size,
+        (count, size) => format!("{count} files and {size}"),
+    };
+    let text = format!(
+        "it has lost {amount} since its backup from {}, which is held until you dismiss the loss",
+        backup.time.strftime(TIME)
+    );
+    let advice = format!(
+        "\"{}\" restores that backup beside the volume, \"bramble backup dismiss {name}\" lets it expire",
+        backup.restore_command_as(place, "before")
+    );
+    let condition = Condition::new(ConditionKind::VolumeShrunk, text).about(Subject::volume(name));
+    Some(
+        condition
+            .advise(advice)
+            .offer(RemedyAction::SettleLoss, &backup.snapshot),
+    )
+}

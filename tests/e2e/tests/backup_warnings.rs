@@ -1,0 +1,68 @@
+//! Warnings of backups, on a board with a clock of its own: an emptied volume, and backups that grow old.
+
+use crate::data_disks::{command, condition};
+use anyhow::{Context as _, Result, ensure};
+use bramble_e2e::{contains, docker, script};
+use lab::{Board, Lab, Repository};
+
+#[test]
+fn an_emptied_volume_and_an_old_backup_are_warnings() -> Result<()> {
+    let lab = &Lab::prepare("backup-warnings", 1)?;
+    let board = lab.board(1);
+    board.set_clock("+0d")?;
+    lab.start_all()?;
+    lab.ready()?;
+    docker(
+        board,
+        "run -d --name album --label com.docker.compose.project=album -v photos:/data -v index:/index busybox sleep 9999",
+    )?;
+    script(
+        board,
+        "docker exec album sh -c 'for i in $(seq 200); do seq $i >/data/$i.jpg; done; echo all >/index/list'",
+    )?;
+    Repository::init(lab, board)?;
+    lab.part("the default schedule", || {
+        let listed = command(board, "backup ls").ok()?;
+        contains(&listed, "daily at 03:00")?;
+        contains(&listed, "kept for 14 days, 8 weeks and 12 months")
+    })?;
+    command(board, "backup --schedule off").ok()?;
+    command(board, "backup").ok()?;
+    lab.part("an old backup", || {
+        board.set_clock("+10d")?;
+        condition(lab, board, "backup-old", true)?;
+        contains(&command(board, "backup ls").ok()?, "no recent backup")?;
+        contains(&command(board, "app show album").ok()?, "no recent backup")
+    })?;
+    lab.part("an emptied volume", || {
+        moment_before_loss_survives_prune(lab, board)
+    })?;
+    lab.part("dismissing", || {
+        contains(&command(board, "backup release photos").fails()?, "passed over")?;
+        contains(&command(board, "backup dismiss photos").ok()?, "expires")?;
+        condition(lab, board, "volume-shrunk", false)?;
+        contains(&command(board, "backup dismiss photos").fails()?, "no loss")
+    })
+}
+
+fn moment_before_loss_survives_prune(lab: &Lab, board: &Board) -> Result<()> {
+    script(board, "docker exec album sh -c 'rm /data/*.jpg'")?;
+    // Half a day away: the test starts the nightly backup itself.
+    let time = board.sh(&["date", "-d", "+12 hours", "+%H:%M"]).ok()?;
+    command(board, &format!("backup --schedule {} --keep 1", time.trim())).ok()?;
+    command(board, "backup --scheduled").ok()?;
+    condition(lab, board, "volume-shrunk", true)?;
+    condition(lab, board, "backup-old", false)?;
+    let listed = command(board, "backup ls").ok()?;
+    let counts = [" index ", " (cluster) "].map(|name| listed.matches(name).count());
+    ensure!(counts == [2, 1], "{listed}");
+    let advised = listed
+        .split('"')
+        .find_map(|quoted| quoted.strip_prefix("bramble restore "));
+    let advised = advised.with_context(|| format!("no restore is advised: {listed}"))?;
+    command(board, &format!("restore {advised}")).ok()?;
+    contains(
+        &docker(board, "run --rm -v photos-before:/data busybox ls /data")?,
+        "200.jpg",
+    )
+}
