@@ -4,8 +4,8 @@ use crate::operation::carry_out;
 use anyhow::ensure;
 use client::ApiClient;
 use management::{Backup, OperationSpec};
-use model::BackupPlace;
 use model::settings::backup::{APPEND_ONLY, SCHEDULE};
+use model::{BackupPlace, Keep};
 use workflows::backup::Settings;
 
 pub(super) const EXAMPLES: &str = "\
@@ -18,9 +18,11 @@ to time: allow deleting there, run this command, and forbid deleting again. Unli
 backups that the cluster holds. Space is freed by another run a day later, or at once by restic prune.";
 
 pub(super) async fn run(api_client: &ApiClient, place: BackupPlace) -> anyhow::Result<()> {
+    let labels = Settings::read(api_client).await?.labels;
     ensure!(
-        SCHEDULE.is_set(&Settings::read(api_client).await?.labels),
-        "no backup expires without a schedule: run bramble backup --schedule 03:00 first"
+        SCHEDULE.is_set(&labels) && Keep::of(&labels).is_some(),
+        "no backup expires without a schedule and a retention: run bramble backup --schedule 03:00 --keep {} first",
+        Keep::DEFAULT
     );
     let spec = Backup {
         nightly: true,
