@@ -26,6 +26,7 @@
 mod append_only;
 mod blobs;
 mod cache;
+mod changed_blocks;
 mod check;
 mod cipher;
 pub mod copy;
@@ -61,6 +62,7 @@ mod snapshots;
 mod source;
 mod ssh;
 mod storage;
+mod syscalls;
 mod target;
 mod trees;
 mod tries;
@@ -77,5 +79,7 @@ pub use restore::{Content, Measured, Restored, Reuse, Shortage, Staged, StagedRe
 pub use retention::Retention;
 pub use save::{Saved, Saving};
 
+#[cfg(test)]
+mod loop_disk;
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! The files that processes can change without an inotify event: by a shared mapping, or by asynchronous I/O.
+//! The files that processes can change without an event of the watch: by a shared mapping, or by asynchronous I/O.
 
 use std::collections::HashSet;
 use std::fs;

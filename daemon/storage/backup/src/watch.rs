@@ -1,20 +1,30 @@
 //! The changes in a folder since its last pass, so that the next pass need not look at all files.
 //!
-//! inotify reports most changes. It misses writes through mappings, by asynchronous I/O, and through a file's other names. Such a file
-//! is still open, or has an event for being closed, so its inode is known; its names are found by the folders in which a pass saw that inode.
+//! fanotify or inotify reports most changes by name. That misses writes through mappings, by asynchronous I/O, and through a file's other
+//! names. Such a file is still open, or has an event, so its inode is known; its names are found by the folders in which a pass saw that inode.
+//! Only inotify can't tell the inode of a name that is gone, and then each file's time of change is checked.
+
+mod fanotify;
+mod folders;
+mod inodes;
+mod inotify;
+#[cfg(test)]
+mod tests;
 
 use crate::metadata::changed_at;
 use crate::selection::Selection;
 use crate::source::is_recent;
+use fanotify::Fanotify;
+use folders::Folders;
+use inodes::Inodes;
+use inotify::Inotify;
 use parking_lot::Mutex;
 use rustic_core::jiff::Timestamp;
-use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
+use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ffi::OsStr;
-use std::mem::MaybeUninit;
-use std::os::fd::OwnedFd;
-use std::os::unix::ffi::OsStrExt as _;
+use std::fs::File;
 use std::os::unix::fs::{DirEntryExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,14 +32,15 @@ use std::time::Duration;
 
 /// With more changed entries, the next pass looks at all files.
 pub(crate) const MAX_CHANGES: usize = 50_000;
-/// A volume with more files or folders is not watched. A file takes 8 bytes of memory, and a folder about 150.
+/// A volume with more files is not watched. A file takes 8 bytes of memory.
 const MAX_FILES: usize = 2_000_000;
-const MAX_FOLDERS: usize = 200_000;
 /// The kernel's queue takes 16,384 events.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The ID of a watched folder.
-pub(crate) type FolderId = i32;
+pub(crate) type FolderId = u32;
+/// How events name a folder: a hash of fanotify's handle, or the number of inotify's watch.
+type FolderKey = u64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Change {
@@ -39,6 +50,32 @@ enum Change {
     Entry,
     /// The entry and all below it: a folder was created, removed or renamed.
     Whole,
+}
+
+/// How to learn the inode behind a changed name, which may be one of several hard links.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Identity {
+    /// It has an [`Event::File`].
+    Reported,
+    /// The name leads to it, unless the name is gone.
+    ByName,
+    /// The name was removed or replaced, or is a new folder in which links may have come and gone.
+    Unknown,
+}
+
+enum Event<'n> {
+    Lost,
+    /// An entry of a folder has changed.
+    Name {
+        folder: FolderKey,
+        name: &'n OsStr,
+        change: Change,
+        identity: Identity,
+    },
+    /// A folder's own attributes have changed.
+    Folder(FolderKey),
+    /// The file with this lower half of an inode may have changed, through any name.
+    File(u32),
 }
 
 /// What has changed.
@@ -58,13 +95,41 @@ struct State {
     /// The root's entries that matter.
     names: Vec<String>,
     /// None once a limit is reached.
-    events: Option<OwnedFd>,
+    notifiers: Option<Notifiers>,
     /// The paths of the folders, below the root.
-    folders: HashMap<FolderId, PathBuf>,
+    folders: Folders,
     /// The lower half of each file's inode, with its folder.
     files: Vec<(u32, FolderId)>,
-    changes: BTreeMap<PathBuf, Change>,
+    pending: Pending,
     has_lost_events: bool,
+}
+
+/// What events have reported since the last take.
+#[derive(Default)]
+struct Pending {
+    entries: BTreeMap<PathBuf, (Change, Identity)>,
+    inodes: Inodes,
+    /// Changed folders that were not added yet. A pass reads a folder's attributes before it adds the folder.
+    unknown_folders: HashSet<FolderKey>,
+}
+
+#[derive(Default)]
+struct Notifiers {
+    fanotify: Fanotify,
+    /// For the folders that fanotify can't watch.
+    inotify: Option<Inotify>,
+}
+
+impl Notifiers {
+    fn add(&mut self, path: &Path) -> Result<FolderKey, Errno> {
+        let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let folder = File::from(rustix::fs::open(path, flags, Mode::empty())?);
+        if let Some(key) = self.fanotify.add(&folder) {
+            return Ok(key);
+        }
+        self.inotify = self.inotify.take().or_else(Inotify::new);
+        self.inotify.as_mut().ok_or(Errno::NOSPC)?.add(path)
+    }
 }
 
 #[allow(
@@ -81,10 +146,10 @@ impl Watch {
         let state = Arc::new(Mutex::new(State {
             root: root.to_owned(),
             names: names.to_vec(),
-            events: inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).ok(),
-            folders: HashMap::new(),
+            notifiers: Some(Notifiers::default()),
+            folders: Folders::default(),
             files: Vec::new(),
-            changes: BTreeMap::new(),
+            pending: Pending::default(),
             has_lost_events: false,
         }));
         let weak = Arc::downgrade(&state);
@@ -100,26 +165,28 @@ impl Watch {
     /// Watches a folder below the root. A pass calls this before it lists the folder.
     pub fn add_folder(&self, below: &Path) -> Option<FolderId> {
         let mut state = self.0.lock();
-        let contents = WatchFlags::MODIFY | WatchFlags::ATTRIB | WatchFlags::CLOSE_WRITE;
-        let names = WatchFlags::CREATE | WatchFlags::DELETE | WatchFlags::MOVE;
-        let flags =
-            contents | names | WatchFlags::DONT_FOLLOW | WatchFlags::ONLYDIR | WatchFlags::EXCL_UNLINK;
-        match inotify::add_watch(state.events.as_ref()?, state.root.join(below), flags) {
-            Ok(id) if state.folders.len() < MAX_FOLDERS => {
-                state.folders.insert(id, below.to_owned());
-                return Some(id);
+        let path = state.root.join(below);
+        let id = match state.notifiers.as_mut()?.add(&path) {
+            Ok(key) => {
+                if state.pending.unknown_folders.remove(&key) {
+                    state.note_entry(below.to_owned(), Change::Entry, Identity::Reported);
+                }
+                state.folders.add(key, below)
             }
             // Its parent has an event for that.
-            Err(Errno::NOENT | Errno::NOTDIR) => {}
-            _ => state.give_up(),
+            Err(Errno::NOENT | Errno::NOTDIR | Errno::LOOP) => return None,
+            Err(_) => None,
+        };
+        if id.is_none() {
+            state.give_up();
         }
-        None
+        id
     }
 
     /// Notes the folder in which a pass has seen a file.
     pub fn add_file(&self, inode: u64, folder: FolderId) {
         let mut state = self.0.lock();
-        match state.files.len() < MAX_FILES && state.events.is_some() {
+        match state.files.len() < MAX_FILES && state.notifiers.is_some() {
             true => state.files.push((short(inode), folder)),
             false => state.give_up(),
         }
@@ -129,7 +196,7 @@ impl Watch {
     pub fn reset(&self) {
         let mut state = self.0.lock();
         state.drain();
-        (state.files, state.changes, state.has_lost_events) = (Vec::new(), BTreeMap::new(), false);
+        (state.files, state.pending, state.has_lost_events) = (Vec::new(), Pending::default(), false);
     }
 
     /// The changes that no pass has taken. `open`: the inodes that processes may be writing; those changed after `since` count.
@@ -144,113 +211,106 @@ impl Watch {
         let mut state = self.0.lock();
         state.drain();
         let changes = state.select(open, since);
-        state.changes.clear();
+        state.pending = Pending::default();
         changes
     }
 }
 
 impl State {
     fn give_up(&mut self) {
-        (self.events, self.folders, self.files) = (None, HashMap::new(), Vec::new());
+        (self.notifiers, self.folders, self.files) = (None, Folders::default(), Vec::new());
+    }
+
+    fn matters(&self, path: &Path) -> bool {
+        self.names.iter().any(|name| path.starts_with(name))
     }
 
     fn drain(&mut self) {
-        let Some(events) = self.events.take() else { return };
-        let mut buffer = [MaybeUninit::uninit(); 8192];
-        let mut reader = inotify::Reader::new(&events, &mut buffer);
-        // Programs may write faster than this reads. The queue is shorter than the limit, so all earlier events are read.
-        for _ in 0..4 * MAX_CHANGES {
-            match reader.next() {
-                Ok(event) => {
-                    let name = event.file_name().map(|name| OsStr::from_bytes(name.to_bytes()));
-                    self.note(event.wd(), event.events(), name);
-                }
-                Err(Errno::INTR) => {}
-                Err(error) => {
-                    self.has_lost_events |= error != Errno::AGAIN;
-                    break;
-                }
-            }
+        let Some(notifiers) = self.notifiers.take() else {
+            return;
+        };
+        let mut note = |event: Event<'_>| self.note(event);
+        notifiers.fanotify.drain(&mut note);
+        if let Some(inotify) = &notifiers.inotify {
+            inotify.drain(&mut note);
         }
-        self.events = Some(events);
+        self.notifiers = Some(notifiers);
     }
 
-    fn note(&mut self, folder: FolderId, flags: ReadFlags, name: Option<&OsStr>) {
-        if flags.intersects(ReadFlags::QUEUE_OVERFLOW | ReadFlags::UNMOUNT)
-            || self.changes.len() >= MAX_CHANGES
-        {
-            self.has_lost_events = true;
-            return;
+    fn note(&mut self, event: Event<'_>) {
+        let is_full = self.pending.entries.len().max(self.pending.unknown_folders.len()) >= MAX_CHANGES;
+        match event {
+            Event::File(inode) => self.pending.inodes.add(inode.into()),
+            Event::Name {
+                folder,
+                name,
+                change,
+                identity,
+            } if !is_full => {
+                if let Some(id) = self.folders.id(folder) {
+                    self.note_entry(self.folders.path(id).join(name), change, identity);
+                }
+            }
+            Event::Folder(folder) if !is_full => match self.folders.id(folder) {
+                Some(id) => self.note_entry(self.folders.path(id), Change::Entry, Identity::Reported),
+                None => {
+                    self.pending.unknown_folders.insert(folder);
+                }
+            },
+            _ => self.has_lost_events = true,
         }
-        if flags.contains(ReadFlags::IGNORED) {
-            self.folders.remove(&folder);
-        }
-        // A folder's own events also reach its parent, with its name.
-        let Some(path) = self
-            .folders
-            .get(&folder)
-            .zip(name)
-            .map(|(folder, name)| folder.join(name))
-        else {
-            return;
-        };
-        let change = match (
-            flags.contains(ReadFlags::ISDIR),
-            flags.contains(ReadFlags::CLOSE_WRITE),
-        ) {
-            (true, _) if !flags.intersects(ReadFlags::ATTRIB | ReadFlags::MODIFY) => Change::Whole,
-            (_, true) => Change::Possible,
-            _ => Change::Entry,
-        };
-        if self.names.iter().any(|name| path.starts_with(name)) {
-            let known = self.changes.entry(path).or_insert(change);
-            *known = change.max(*known);
+    }
+
+    fn note_entry(&mut self, path: PathBuf, change: Change, identity: Identity) {
+        if self.matters(&path) {
+            let known = self.pending.entries.entry(path).or_insert((change, identity));
+            *known = (change.max(known.0), identity.max(known.1));
         }
     }
 
     fn select(&self, open: &HashSet<u64>, since: Timestamp) -> Changes {
-        if self.events.is_none() || self.has_lost_events {
+        if self.notifiers.is_none() || self.has_lost_events {
             return Changes::Unknown;
         }
         let is_written = |facts: &std::fs::Metadata| {
             changed_at(facts).is_none_or(|at| is_recent(at, since, Timestamp::now()))
         };
-        let (mut selection, mut inodes) = (Selection::default(), open.clone());
-        for (path, change) in &self.changes {
+        let (mut selection, mut inodes) = (Selection::default(), self.pending.inodes.clone());
+        open.iter().for_each(|inode| inodes.add(*inode));
+        let mut suspects_all = false;
+        for (path, &(change, identity)) in &self.pending.entries {
             let facts = self.root.join(path).symlink_metadata().ok();
-            if *change > Change::Possible || facts.as_ref().is_some_and(is_written) {
-                selection.add(path, *change == Change::Whole);
-                inodes.extend(
-                    facts
-                        .filter(|facts| facts.is_file() && facts.nlink() > 1)
-                        .map(|facts| facts.ino()),
-                );
+            if change > Change::Possible || facts.as_ref().is_some_and(is_written) {
+                selection.add(path, change == Change::Whole);
+            }
+            match (identity, facts) {
+                (Identity::Unknown, _) | (Identity::ByName, None) => suspects_all = true,
+                (_, Some(facts)) if facts.is_file() && facts.nlink() > 1 => inodes.add(facts.ino()),
+                _ => {}
             }
         }
-        for folder in self.folders_with(&inodes) {
-            let entries = std::fs::read_dir(self.root.join(folder))
+        let is_suspect = |inode: u64| suspects_all || inodes.may_contain(inode);
+        let suspects = self
+            .files
+            .iter()
+            .filter(|(inode, _)| is_suspect(u64::from(*inode)));
+        for id in suspects.map(|(_, folder)| *folder).collect::<BTreeSet<_>>() {
+            let folder = self.folders.path(id);
+            let entries = std::fs::read_dir(self.root.join(&folder))
                 .into_iter()
                 .flatten()
                 .flatten();
-            for entry in entries.filter(|entry| inodes.contains(&entry.ino())) {
+            for entry in entries.filter(|entry| is_suspect(entry.ino())) {
                 let path = folder.join(entry.file_name());
-                if entry.metadata().is_ok_and(|facts| is_written(&facts))
-                    && self.names.iter().any(|name| path.starts_with(name))
+                if entry
+                    .metadata()
+                    .is_ok_and(|facts| !facts.is_dir() && is_written(&facts))
+                    && self.matters(&path)
                 {
                     selection.add(&path, false);
                 }
             }
         }
         Changes::Known(selection)
-    }
-
-    fn folders_with(&self, inodes: &HashSet<u64>) -> BTreeSet<&PathBuf> {
-        let mut wanted: Vec<u32> = inodes.iter().copied().map(short).collect();
-        wanted.sort_unstable();
-        let found = self
-            .files
-            .iter()
-            .filter(|(inode, _)| wanted.binary_search(inode).is_ok());
-        found.filter_map(|(_, folder)| self.folders.get(folder)).collect()
     }
 }
