@@ -3,6 +3,7 @@
 //! ```text
 //!  job ── repository ─┬─ moment ─┬─ save ── source (files that are read) ── selection
 //!                     │          ├─ watch, open_files (what has changed since a pass)
+//!                     │          ├─ changed_blocks (which parts of a file) ── syscalls (all unsafe code)
 //!                     │          └─ graft (merges the passes)
 //!                     ├─ snapshots (listing) ── order (in which they were made), retention (which are old)
 //!                     ├─ check, prune ─┬─ damage (files that snapshots have lost)
