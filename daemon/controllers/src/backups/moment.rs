@@ -1,7 +1,7 @@
 //! Saving a group of volumes at one moment, in step with the other boards of their app.
 //!
 //! ```text
-//!  all files ─┬─ pre hooks ─┬─ the changes ─┬─ pause ─┬─ the last changes ─ resume ─┬─ post hooks ─ the snapshots
+//!  all files ─┬─ pre hooks ─┬─ the changes ─┬─ pause ─┬─ the last changes ─ resume ─┬─ their upload ─ post hooks ─ the snapshots
 //! ```
 //! Boards wait for each other at each `┬`. All writers are paused at the fourth, which is the moment.
 
@@ -19,12 +19,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
-/// Containers are paused for so long at most: the disk of the backups may be on a board that has just been switched off.
+/// Containers are paused for so long at most: a volume's disk may hang.
 const MAX_PAUSE: Duration = Duration::from_secs(120);
 /// The time for which paused containers wait for the other boards to pause theirs.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
-/// A container that starts during a pause is paused in the next.
+/// A container that starts during a pause is paused in the next. Changes that the job could not capture are uploaded in between.
 const MAX_PAUSES: usize = 3;
+const DIFFERENT_TIMES: &str = "the files in this backup are from different points in time";
 
 /// A job that saves volumes, and all that it is kept in step with.
 pub(super) struct Moment<'a> {
@@ -97,13 +98,20 @@ impl Moment<'_> {
 
     /// Reads the changes since the first pass. True if a volume could not be read completely.
     async fn read_changes(&mut self, longest: &mut Option<Duration>) -> Result<bool, String> {
+        self.capture_moment(longest).await?;
+        // Before the post hooks, which may remove files that could not be captured.
+        let standing: Standing = self.ask(&Order::Store).await?;
+        Ok(standing.falls_short)
+    }
+
+    async fn capture_moment(&mut self, longest: &mut Option<Duration>) -> Result<(), String> {
         // A hook on one board may write to a volume on another.
         self.barrier(false).await?;
         for round in 1..=MAX_PAUSES {
             let standing: Standing = self.ask(&Order::CatchUp).await?;
             // Boards that are quiet at different times have no moment in common.
             if !self.may_pause || self.participant.is_alone() && standing.changed.is_empty() {
-                return Ok(standing.falls_short);
+                return Ok(());
             }
             let _: Standing = self.ask(&Order::Prepare).await?;
             let (standing, took) = self.read_paused().await?;
@@ -118,15 +126,16 @@ impl Moment<'_> {
                 .barrier(!standing.changed.is_empty() && self.reasons.is_empty())
                 .await?
             {
-                return Ok(standing.falls_short);
+                return Ok(());
             }
             if round == MAX_PAUSES {
-                self.reasons.push(different_times(
-                    "they kept changing while its containers were paused",
-                ));
+                self.reasons.push(match standing.obstacle {
+                    Some(obstacle) => format!("{DIFFERENT_TIMES}: {obstacle}"),
+                    None => different_times("they kept changing while its containers were paused"),
+                });
             }
         }
-        Ok(false)
+        Ok(())
     }
 
     /// The pass with paused writers, and the time for which they were paused. Also if there is none: a writer may have ended during the pass before.
@@ -182,7 +191,5 @@ impl Moment<'_> {
 }
 
 fn different_times(reason: &str) -> String {
-    format!(
-        "the files in this backup are from different points in time: {reason}. Have the program write a dump first ({BEFORE})"
-    )
+    format!("{DIFFERENT_TIMES}: {reason}. Have the program write a dump first ({BEFORE})")
 }

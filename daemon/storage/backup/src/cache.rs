@@ -116,6 +116,11 @@ impl Cache {
         }
     }
 
+    /// Learns of a pack of trees that this job has written.
+    pub fn note_tree_pack(&self, id: Id, size: u32) {
+        self.trees.announce(id, size);
+    }
+
     /// Keeps a piece of a pack that was read anyway, if the pack has trees and there is room.
     pub fn offer(&self, pack: &Id, offset: u32, content: &[u8]) {
         self.trees.offer(pack, offset, content);

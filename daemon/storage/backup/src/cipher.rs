@@ -1,4 +1,4 @@
-//! restic's encryption, for the files that `rustic_core` has no call for: locks, and repaired packs and indexes.
+//! restic's encryption, which `rustic_core` does not export.
 
 use crate::error::Error;
 use aes256ctr_poly1305aes::aead::Aead as _;

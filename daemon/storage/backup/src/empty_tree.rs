@@ -1,6 +1,6 @@
 //! A file with the content [`EMPTY_TREE`] has the same id as an empty folder.
 //!
-//! `rustic_core` tracks ids without their type when it packs and prunes, and drops one of the two blobs as a duplicate. Both are therefore
+//! `rustic_core` tracks ids without their type when it prunes, and drops one of the two blobs as a duplicate. Both are therefore
 //! written again where such a file exists.
 
 use crate::cipher::id_of;

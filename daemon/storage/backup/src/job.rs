@@ -19,7 +19,7 @@ use crate::save::{Saved, Saving};
 use crate::ssh::Ssh;
 use crate::storage::Storage;
 use rustic_core::jiff::Timestamp;
-use rustix::process::{getpid, setpriority_process};
+use rustix::process::{Resource, getpid, getrlimit, setpriority_process, setrlimit};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -30,6 +30,8 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
 /// Processors that a job uses at most. For each it reads and compresses a part of a file in memory.
 const PROCESSORS: usize = 2;
+/// Walks recurse once for each folder of a path, which may have 2,000. Only the used part of a stack takes memory.
+const STACK_SIZE: usize = 64 << 20;
 /// The variable with the folder of the control group that a job moves into.
 pub const CONTROL_GROUP: &str = "BRAMBLE_JOB_CGROUP";
 /// The exit code after [`Error::Unreachable`]: `EX_TEMPFAIL` of sysexits.h.
@@ -137,6 +139,8 @@ pub enum Order {
     Prepare,
     /// [`Moment::read_paused`]
     ReadPaused,
+    /// [`Moment::store`]
+    Store,
     /// [`Moment::finish`]. Its answer is the job's result.
     Finish(Vec<String>),
 }
@@ -148,6 +152,8 @@ pub struct Standing {
     pub changed: Vec<String>,
     /// [`Moment::falls_short`]
     pub falls_short: bool,
+    /// [`Moment::obstacle`]
+    pub obstacle: Option<String>,
 }
 
 /// Does the job that standard input has.
@@ -164,7 +170,16 @@ pub fn run() -> Result<(), Error> {
         ))
     })?;
     yield_to_others();
-    match carry_out(&job)? {
+    allow_more_open_files();
+    let result = std::thread::scope(|scope| {
+        let worker = std::thread::Builder::new().stack_size(STACK_SIZE);
+        let worker = worker.spawn_scoped(scope, || carry_out(&job));
+        let worker = worker.map_err(|error| Error::Failed(format!("starting the job's thread: {error}")))?;
+        worker
+            .join()
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    });
+    match result? {
         Some(result) => write_line(&json!({ "aux": result })),
         None => Ok(()),
     }
@@ -205,20 +220,15 @@ impl Read for Messages {
 fn obey(mut moment: Moment, orders: &Receiver<Vec<u8>>) -> Result<Vec<Saved>, Error> {
     let mut changed = Vec::new();
     loop {
-        let falls_short = moment.falls_short();
-        write_line(&json!({ "aux": Standing { changed, falls_short } }))?;
+        let (falls_short, obstacle) = (moment.falls_short(), moment.obstacle().map(str::to_owned));
+        write_line(&json!({ "aux": Standing { changed, falls_short, obstacle } }))?;
         let order = serde_json::from_slice(&orders.recv().unwrap_or_default());
         changed =
             match order.map_err(|error| Error::Failed(format!("reading the daemon's order: {error}")))? {
                 Order::CatchUp => moment.catch_up()?,
-                Order::Prepare => moment.prepare().map(|()| Vec::new())?,
-                Order::ReadPaused => {
-                    // The threads of the pass inherit this thread's priority.
-                    set_priority(0, USUAL_WEIGHT);
-                    let read = moment.read_paused();
-                    set_priority(IDLE, IDLE_WEIGHT);
-                    read?
-                }
+                Order::Prepare => at_usual_priority(|| moment.prepare()).map(|()| Vec::new())?,
+                Order::ReadPaused => at_usual_priority(|| moment.read_paused()),
+                Order::Store => moment.store().map(|()| Vec::new())?,
                 Order::Finish(reasons) => return moment.finish(&reasons),
             };
     }
@@ -347,6 +357,21 @@ fn set_priority(niceness: i32, weight: u32) {
     let _ = setpriority_process(None, niceness);
     write_to_group("cpu.weight", weight);
     write_to_group("io.weight", weight);
+}
+
+/// For work that decides how long containers are paused. New threads inherit this thread's priority.
+fn at_usual_priority<T>(work: impl FnOnce() -> T) -> T {
+    set_priority(0, USUAL_WEIGHT);
+    let result = work();
+    set_priority(IDLE, IDLE_WEIGHT);
+    result
+}
+
+/// A backup keeps the busy files of all its volumes open.
+fn allow_more_open_files() {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    let _ = setrlimit(Resource::Nofile, limit);
 }
 
 /// None of this is needed for the job itself.

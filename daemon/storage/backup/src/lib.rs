@@ -3,8 +3,7 @@
 //! ```text
 //!  job ── repository ─┬─ moment ─┬─ save ── source (files that are read) ── selection
 //!                     │          ├─ watch, open_files (what has changed since a pass)
-//!                     │          ├─ changed_blocks (which parts of a file) ── syscalls (all unsafe code)
-//!                     │          └─ graft (merges the passes)
+//!                     │          └─ changed_blocks (which parts of a file) ── syscalls (all unsafe code)
 //!                     ├─ snapshots (listing) ── order (in which they were made), retention (which are old)
 //!                     ├─ check, prune ─┬─ damage (files that snapshots have lost)
 //!                     │                ├─ append_only (servers that refuse to delete)
@@ -19,8 +18,7 @@
 //!                                 └─ sftp ── ssh: on a server that people log in to
 //!  copy ── source, target, metadata: a folder that another board gets as it is, without a repository
 //! ```
-//! `rustic_core` does the work between: encryption, deduplication, compression. This crate must not know volumes, containers or the
-//! cluster.
+//! `rustic_core` has the formats and the keys, and prunes. This crate must not know volumes, containers or the cluster.
 
 #![deny(missing_docs)]
 
@@ -35,7 +33,6 @@ mod damage;
 mod empty_tree;
 mod error;
 pub mod folder;
-mod graft;
 mod index;
 pub mod job;
 mod kind;

@@ -1,65 +1,42 @@
 //! Saving several folders as they are at one moment, while programs write to them.
 //!
 //! ```text
-//!  begin: all files ──→ catch up: the changes ──→ prepare ──→ read paused: the last changes ──→ finish: the snapshots
-//!                        ▲                                                   │
-//!                        └─────────────── if files changed even then ────────┘
+//!  begin ────→ catch up ────→ prepare ─────→ read paused ───→ store ─────→ finish
+//!  uploads     uploads the    captures the   captures the     uploads the  writes the
+//!  all files   changes        changes        last changes     captures     snapshots
+//!                 ▲                               │
+//!                 └─ if files changed even then, ─┘
+//!                    or could not be captured
 //! ```
-//! The caller pauses the programs for one call only. That call reads the changed files and nothing else; their trees are merged later.
+//! The caller pauses the programs for one call only, which copies to a spool on the board and makes no request to the repository.
 
 use crate::error::Error;
-use crate::graft::Graft;
-use crate::kind::Kind;
 use crate::lock::{LONG_WAIT, Lock, Mode};
 use crate::open_files::writable_inodes;
-use crate::problems::Problems;
 use crate::repository::Opened;
-use crate::save::{Parents, Saved, Saving};
+use crate::save::{Follower, MemoryUse, NotCaptured, Part, Saved, Saving, Store};
 use crate::selection::Selection;
-use crate::source::{Source, TICK};
-use crate::watch::{Changes, Watch};
-use rustic_core::jiff::Timestamp;
-use rustic_core::repofile::SnapshotFile;
-use rustic_core::{IndexedIdsStatus, Repository};
+use rustic_core::jiff::{SignedDuration, Timestamp};
 use std::collections::HashSet;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::rc::Rc;
+
+/// The captures before a pause. They end earlier with a short capture, or once they no longer get shorter.
+const MAX_ROUNDS: usize = 5;
+const SHORT_ROUND: SignedDuration = SignedDuration::from_millis(200);
+/// The first pause ends early rather than copy more bytes of whole files, as when an idle database has just got its first write.
+const FIRST_PAUSE_ALLOWANCE: u64 = 128 << 20;
+/// A capture before the pause uploads instead of copying more bytes of whole files.
+const ROUND_ALLOWANCE: u64 = 1 << 30;
 
 /// Folders whose first pass is done.
 pub struct Moment {
     opened: Opened,
-    /// None while it lacks what a pass has stored.
-    index: Option<Repository<IndexedIdsStatus>>,
+    store: Store,
     /// Each folder, or the reason why it can't be opened.
     parts: Vec<Result<Part, String>>,
+    has_paused: bool,
+    obstacle: Option<String>,
     _lock: Lock,
-}
-
-struct Part {
-    saving: Saving,
-    identity: Option<(u64, u64)>,
-    source: Source,
-    watch: Watch,
-    problems: Problems,
-    /// The last pass over all files.
-    base: SnapshotFile,
-    /// The passes since then.
-    later: Vec<(SnapshotFile, Selection)>,
-    /// Incomplete snapshots that were written as the parents of passes.
-    provisional: Vec<String>,
-    added: u64,
-}
-
-/// Tells a folder from another one that takes its place.
-fn identity(folder: &Path) -> Option<(u64, u64)> {
-    let meta = std::fs::metadata(folder).ok()?;
-    Some((meta.dev(), meta.ino()))
-}
-
-fn added_by(pass: &SnapshotFile) -> u64 {
-    pass.summary
-        .as_ref()
-        .map_or(0, |summary| summary.data_added_packed)
 }
 
 impl Opened {
@@ -69,50 +46,25 @@ impl Opened {
     /// If the repository can't be written.
     pub fn begin_moment(self, savings: Vec<Saving>) -> Result<Moment, Error> {
         let lock = self.lock(Mode::Shared, LONG_WAIT)?;
-        let index = self.indexed_for_saving()?;
-        let mut parts = Vec::new();
+        let (known, _) = self.snapshot_files()?;
+        let mut store = Store::new(&self)?;
+        let (follower, memory) = (Rc::new(Follower::new()?), MemoryUse::default());
+        let (open, mut parts) = (writable_inodes(), Vec::new());
         for saving in savings {
-            self.report.begin(&saving.name);
-            let (identity, problems) = (identity(&saving.folder), Problems::default());
-            let watch = Watch::new(&saving.folder, &saving.entries);
-            parts.push(
-                match Source::new(&saving.folder, &saving.entries, problems.clone()) {
-                    Err(error) => Err(error.to_string()),
-                    Ok(source) => {
-                        let source = source.watched_by(&watch);
-                        let base = self.pass(&index, &saving, &source, Parents::Last)?;
-                        Ok(Part {
-                            added: added_by(&base),
-                            later: Vec::new(),
-                            provisional: Vec::new(),
-                            saving,
-                            identity,
-                            source,
-                            watch,
-                            problems,
-                            base,
-                        })
-                    }
-                },
-            );
+            let mut part = Part::new(saving, follower.clone(), memory.clone());
+            if let Ok(part) = &mut part {
+                part.store_all(&mut store, &known, &open)?;
+            }
+            parts.push(part.map_err(|error| error.to_string()));
         }
         Ok(Moment {
             opened: self,
-            index: None,
+            store,
             parts,
+            has_paused: false,
+            obstacle: None,
             _lock: lock,
         })
-    }
-}
-
-/// The index with all that passes have stored.
-fn current<'i>(
-    index: &'i mut Option<Repository<IndexedIdsStatus>>,
-    opened: &Opened,
-) -> Result<&'i Repository<IndexedIdsStatus>, Error> {
-    match index {
-        Some(index) => Ok(index),
-        None => Ok(index.insert(opened.indexed_for_saving()?)),
     }
 }
 
@@ -123,66 +75,101 @@ impl Moment {
     /// # Errors
     /// If the repository can't be written.
     pub fn catch_up(&mut self) -> Result<Vec<String>, Error> {
-        let mut earlier = Vec::new();
-        for part in self.parts.iter_mut().flatten() {
-            earlier.push(part.source.synced);
-            part.sync();
+        let taken = self.sync_and_take_changes();
+        for (part, changes) in self.parts.iter_mut().flatten().zip(&taken) {
+            part.catch_up(&mut self.store, changes)?;
         }
-        self.read_changes(earlier)?;
         let open = writable_inodes();
-        Ok(self.changed(|part| part.watch.peek(&open, part.source.synced)))
+        // Folders that are synced one after the other have a moment in common only if none has changed at all.
+        let is_alone = taken.len() == 1;
+        let changed = self.parts.iter().flatten().zip(&taken).filter(|(part, changes)| {
+            let scope = if is_alone { *changes } else { Selection::all() };
+            part.has_changed(scope, &open, part.synced())
+        });
+        Ok(changed.map(|(part, _)| part.saving.name.clone()).collect())
     }
 
-    /// Does all that [`Self::read_paused`] can have done before.
-    ///
-    /// # Errors
-    /// If the repository can't be read.
-    pub fn prepare(&mut self) -> Result<(), Error> {
-        current(&mut self.index, &self.opened).map(drop)
-    }
-
-    /// The same as [`Self::catch_up`], as quickly as possible, while the programs are paused.
+    /// Captures changes until few are left for [`Self::read_paused`]. Changes that the spool can't take are uploaded.
     ///
     /// # Errors
     /// If the repository can't be written.
-    pub fn read_paused(&mut self) -> Result<Vec<String>, Error> {
-        let begun = Timestamp::now();
-        self.read_changes(
-            self.parts
-                .iter()
-                .flatten()
-                .map(|part| part.source.synced)
-                .collect(),
-        )?;
-        // Only a program that has started meanwhile can have written, and opening or closing its files has left events.
-        Ok(self.changed(|part| part.watch.peek(&HashSet::new(), begun)))
-    }
-
-    /// `since`: for each folder, the last sync before its last pass.
-    fn read_changes(&mut self, since: Vec<Timestamp>) -> Result<(), Error> {
-        // Files that are closed after this look have an event.
-        let (open, mut has_stored) = (writable_inodes(), false);
-        for (part, since) in self.parts.iter_mut().flatten().zip(since) {
-            let changes = part.watch.take(&open, since);
-            if !matches!(&changes, Changes::Known(selection) if selection.entries.is_empty()) {
-                self.opened.report.begin(&part.saving.name);
-                part.read(&self.opened, current(&mut self.index, &self.opened)?, changes)?;
-                has_stored = true;
+    pub fn prepare(&mut self) -> Result<(), Error> {
+        let mut last = SignedDuration::MAX;
+        for _ in 0..MAX_ROUNDS {
+            let taken = self.sync_and_take_changes();
+            let begun = Timestamp::now();
+            for (part, changes) in self.parts.iter_mut().flatten().zip(&taken) {
+                if part.capture(changes, ROUND_ALLOWANCE).is_err() {
+                    part.store_pending(&mut self.store)?;
+                }
             }
-        }
-        if has_stored {
-            self.index = None;
+            let took = Timestamp::now().duration_since(begun);
+            if took < SHORT_ROUND || took + took / 4 > last {
+                break;
+            }
+            last = took;
         }
         Ok(())
     }
 
-    fn changed(&self, changes: impl Fn(&Part) -> Changes) -> Vec<String> {
-        let has_changed = |part: &&Part| match changes(part) {
-            Changes::Known(selection) => !selection.entries.is_empty(),
-            Changes::Unknown => part.source.has_changed(),
+    fn sync_and_take_changes(&mut self) -> Vec<Selection> {
+        let earlier: Vec<Timestamp> = self.parts.iter_mut().flatten().map(Part::sync).collect();
+        // Files that are closed after this look have an event.
+        let open = writable_inodes();
+        let parts = self.parts.iter_mut().flatten().zip(earlier);
+        parts
+            .map(|(part, since)| part.take_changes(&open, since).0)
+            .collect()
+    }
+
+    /// Captures the last changes, while the programs are paused. Returns the names of the folders that have changed meanwhile, or
+    /// whose changes could not be captured.
+    pub fn read_paused(&mut self) -> Vec<String> {
+        let allowance = if self.has_paused {
+            u64::MAX
+        } else {
+            FIRST_PAUSE_ALLOWANCE
         };
-        let changed = self.parts.iter().flatten().filter(has_changed);
-        changed.map(|part| part.saving.name.clone()).collect()
+        (self.has_paused, self.obstacle) = (true, None);
+        let (open, mut captures) = (writable_inodes(), Vec::new());
+        for part in self.parts.iter_mut().flatten() {
+            let (changes, begun) = part.take_changes(&open, part.synced());
+            part.spool.is_paused = true;
+            let outcome = part.capture(&changes, allowance);
+            part.spool.is_paused = false;
+            if let Err(failure) = &outcome {
+                self.obstacle = Some(explain(failure, &part.saving));
+            }
+            captures.push(outcome.ok().map(|()| (changes, begun)));
+        }
+        // Only a program that has started meanwhile can have written, and opening or closing its files has left events.
+        let changed = self
+            .parts
+            .iter()
+            .flatten()
+            .zip(captures)
+            .filter(|(part, capture)| {
+                capture
+                    .as_ref()
+                    .is_none_or(|(changes, begun)| part.has_changed(changes, &HashSet::new(), *begun))
+            });
+        changed.map(|(part, _)| part.saving.name.clone()).collect()
+    }
+
+    /// The reason why the last pause could not capture all changes, with the remedy.
+    pub fn obstacle(&self) -> Option<&str> {
+        self.obstacle.as_deref()
+    }
+
+    /// Uploads the captured changes. Changes that could not be captured are read now, so that no file is missing.
+    ///
+    /// # Errors
+    /// If the repository can't be written.
+    pub fn store(&mut self) -> Result<(), Error> {
+        self.parts
+            .iter_mut()
+            .flatten()
+            .try_for_each(|part| part.store_pending(&mut self.store))
     }
 
     /// True if a folder could not be read completely.
@@ -197,26 +184,9 @@ impl Moment {
     /// # Errors
     /// If the repository can't be written.
     pub fn finish(mut self, reasons: &[String]) -> Result<Vec<Saved>, Error> {
-        let opened = &self.opened;
-        if self.parts.iter().flatten().any(|part| !part.later.is_empty()) {
-            let mut graft = Graft::new(opened, current(&mut self.index, opened)?);
-            for part in self.parts.iter_mut().flatten() {
-                for pass in std::mem::take(&mut part.later) {
-                    graft.add(&mut part.base, &part.saving.name, pass)?;
-                }
-            }
-            graft.store()?;
-        }
-        if self
-            .parts
-            .iter()
-            .flatten()
-            .any(|part| part.source.collides_with_empty_tree())
-        {
-            opened.store_empty_tree_twice()?;
-        }
+        self.store()?;
         let finish = |part: &Result<Part, String>| match part {
-            Ok(part) => part.finish(opened, reasons),
+            Ok(part) => part.finish(&self.opened, reasons),
             Err(problem) => Ok(Saved {
                 problems: vec![problem.clone()],
                 ..Saved::default()
@@ -224,74 +194,22 @@ impl Moment {
         };
         self.parts.iter().map(finish).collect()
     }
+
+    #[cfg(test)]
+    pub(crate) fn spool(&mut self) -> &mut crate::save::spool::Spool {
+        &mut self.parts[0].as_mut().unwrap().spool
+    }
 }
 
-impl Part {
-    fn sync(&mut self) {
-        if let Err(error) = self.source.sync() {
-            self.problems
-                .note(format!("syncing {}: {error}", self.saving.folder.display()));
-        }
-    }
-
-    fn problems(&self) -> Vec<String> {
-        let mut problems = self.problems.lines();
-        if identity(&self.saving.folder) != self.identity {
-            // To the reader, the files that it did not find looked like files that programs had removed.
-            problems.push("the volume was removed, moved or replaced during the backup".to_owned());
-        }
-        problems
-    }
-
-    fn read(
-        &mut self,
-        opened: &Opened,
-        index: &Repository<IndexedIdsStatus>,
-        changes: Changes,
-    ) -> Result<(), Error> {
-        let Changes::Known(selection) = changes else {
-            return self.read_all(opened, index);
-        };
-        let source = self.source.select(selection.clone());
-        let pass = opened.pass(index, &self.saving, &source, Parents::Chosen(Vec::new()))?;
-        self.added += added_by(&pass);
-        self.later.push((pass, selection));
-        Ok(())
-    }
-
-    /// Looks at all files, and reads those that differ from the last such pass.
-    fn read_all(&mut self, opened: &Opened, index: &Repository<IndexedIdsStatus>) -> Result<(), Error> {
-        let unfinished = vec!["a later pass follows".to_owned()];
-        let parent = opened
-            .write_snapshot(self.base.clone(), &self.saving, unfinished, 0)?
-            .id;
-        self.provisional.push(parent.clone());
-        // Changes from just before a pause must not look like changes during it.
-        std::thread::park_timeout(2 * TICK.unsigned_abs());
-        self.sync();
-        self.watch.reset();
-        self.source = self.source.select(Selection::whole(&self.saving.entries));
-        let mut pass = opened.pass(index, &self.saving, &self.source, Parents::Chosen(vec![parent]))?;
-        // The parents tell the order of snapshots, so they have to be ones that stay.
-        (pass.parent, pass.parents) = (self.base.parent, self.base.parents.clone());
-        self.added += added_by(&pass);
-        (self.base, self.later) = (pass, Vec::new());
-        Ok(())
-    }
-
-    fn finish(&self, opened: &Opened, reasons: &[String]) -> Result<Saved, Error> {
-        let own = self.problems();
-        // An earlier pass may have the files that the last one could not read.
-        let superseded = self.provisional.iter().filter(|_| own.is_empty());
-        let problems = if own.is_empty() { reasons } else { &own };
-        let mut snapshot = self.base.clone();
-        if own.is_empty() && !reasons.is_empty() {
-            snapshot.tags.add(model::SnapshotTag::Read.with("all"));
-        }
-        let saved = opened.write_snapshot(snapshot, &self.saving, problems.to_vec(), self.added)?;
-        for id in superseded.filter_map(|id| id.parse().ok()) {
-            opened.storage.discard(Kind::Snapshot, &id)?;
-        }
-        Ok(saved)
+fn explain(failure: &NotCaptured, saving: &Saving) -> String {
+    let folder = saving.folder.display();
+    match failure {
+        NotCaptured::NoRoom(error) => format!(
+            "there was no room for a copy of the last changes in {folder} ({error}). Free space on that disk"
+        ),
+        NotCaptured::Unreadable(error) => format!("reading {folder} failed: {error}"),
+        NotCaptured::TooMuch => format!(
+            "too many files changed in {folder} just before the pause. Make the backup at a quieter time"
+        ),
     }
 }

@@ -1,11 +1,11 @@
 //! The format of packs: encrypted blobs, an encrypted header that lists them, and the header's length.
 
-use crate::cipher::id_of;
+use crate::cipher::{Cipher, id_of};
 use crate::error::Error;
 use crate::folder::layout;
 use crate::kind::Kind;
 use crate::repository::Opened;
-use crate::storage::is_damage;
+use crate::storage::{Storage, is_damage};
 use bytes::Bytes;
 use rustic_core::Id;
 use rustic_core::jiff::Timestamp;
@@ -89,46 +89,67 @@ fn too_large() -> Error {
     Error::Failed("a repository pack would exceed 4 GiB".to_owned())
 }
 
-impl Opened {
-    pub(crate) fn seal_blob(&self, kind: BlobType, plain: &[u8]) -> Result<SealedBlob, Error> {
-        let sealed = self.cipher.seal(plain)?;
-        let length = u32::try_from(sealed.len()).ok();
-        let entry = length.and_then(|length| entry(id_of(plain), kind, 0, length, None));
-        Ok((entry.ok_or_else(too_large)?, sealed.into()))
+/// `uncompressed`: the plain length of a blob that was compressed before it was sealed.
+pub(crate) fn sealed_blob(
+    id: Id,
+    kind: BlobType,
+    sealed: Vec<u8>,
+    uncompressed: Option<usize>,
+) -> Result<SealedBlob, Error> {
+    let narrow = |length: usize| u32::try_from(length).map_err(|_| too_large());
+    let entry = entry(
+        id,
+        kind,
+        0,
+        narrow(sealed.len())?,
+        uncompressed.map(narrow).transpose()?,
+    );
+    Ok((entry.ok_or_else(too_large)?, sealed.into()))
+}
+
+/// A pack that is being filled.
+#[derive(Default)]
+pub(crate) struct NewPack {
+    content: Vec<u8>,
+    entries: Vec<IndexBlob>,
+}
+
+impl NewPack {
+    pub fn size(&self) -> usize {
+        self.content.len()
     }
 
-    /// Seals a tree that is compressed with zstd. A repository of restic's first version gets it uncompressed.
-    pub(crate) fn seal_packed_tree(
-        &self,
-        id: Id,
-        packed: &[u8],
-        plain_length: usize,
-    ) -> Result<SealedBlob, Error> {
-        if self.repository.config().version < 2 {
-            let plain = zstd::decode_all(packed).map_err(|error| Error::Failed(error.to_string()))?;
-            return self.seal_blob(BlobType::Tree, &plain);
-        }
-        let sealed = self.cipher.seal(packed)?;
-        let lengths = u32::try_from(sealed.len())
-            .ok()
-            .zip(u32::try_from(plain_length).ok());
-        let entry = lengths.and_then(|(length, plain)| entry(id, BlobType::Tree, 0, length, Some(plain)));
-        Ok((entry.ok_or_else(too_large)?, sealed.into()))
+    pub fn blobs(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub fn push(&mut self, (mut entry, sealed): SealedBlob) -> Result<(), Error> {
+        entry.location.offset = u32::try_from(self.content.len()).map_err(|_| too_large())?;
+        self.content.extend_from_slice(&sealed);
+        self.entries.push(entry);
+        Ok(())
+    }
+
+    /// Writes the pack. The caller adds it to the index.
+    pub fn write(mut self, storage: &Storage, cipher: &Cipher) -> Result<IndexPack, Error> {
+        let header = cipher.seal(&write_header(&self.entries))?;
+        let length = u32::try_from(header.len()).map_err(|_| too_large())?;
+        self.content.extend(header);
+        self.content.extend(length.to_le_bytes());
+        Ok(indexed(storage.add(Kind::Pack, self.content)?, self.entries))
+    }
+}
+
+impl Opened {
+    pub(crate) fn seal_blob(&self, kind: BlobType, plain: &[u8]) -> Result<SealedBlob, Error> {
+        sealed_blob(id_of(plain), kind, self.cipher.seal(plain)?, None)
     }
 
     /// Writes a pack. The caller adds it to the index.
     pub(crate) fn add_pack(&self, blobs: Vec<SealedBlob>) -> Result<IndexPack, Error> {
-        let (mut content, mut entries) = (Vec::new(), Vec::new());
-        for (mut entry, sealed) in blobs {
-            entry.location.offset = u32::try_from(content.len()).map_err(|_| too_large())?;
-            content.extend_from_slice(&sealed);
-            entries.push(entry);
-        }
-        let header = self.cipher.seal(&write_header(&entries))?;
-        let length = u32::try_from(header.len()).map_err(|_| too_large())?;
-        content.extend(header);
-        content.extend(length.to_le_bytes());
-        Ok(indexed(self.storage.add(Kind::Pack, content)?, entries))
+        let mut pack = NewPack::default();
+        blobs.into_iter().try_for_each(|blob| pack.push(blob))?;
+        pack.write(&self.storage, &self.cipher)
     }
 
     /// Reads a pack's header. Returns `None` if that is damaged.

@@ -1,18 +1,40 @@
 //! Saving a folder or a stream as a snapshot.
+//!
+//! ```text
+//!  part ─┬─ capture ───┬─ spool
+//!        │         busy_file
+//!        └─ pass ──────┴─ store ─┬─ chunker
+//!                                └─ catalog ── packer
+//! ```
+//! `rustic_core`'s archiver is not used: it can neither store a part of a file again, nor merge changes into a tree.
+
+mod busy_file;
+mod capture;
+mod catalog;
+mod chunker;
+mod packer;
+mod part;
+mod pass;
+pub(crate) mod spool;
+mod store;
+
+pub(crate) use busy_file::Follower;
+pub(crate) use part::Part;
+pub(crate) use spool::{MemoryUse, NotCaptured};
+pub(crate) use store::Store;
 
 use crate::error::Error;
 use crate::lock::{LONG_WAIT, Mode};
-use crate::problems::Problems;
 use crate::repository::Opened;
-use crate::snapshots::{COMMAND, INCOMPLETE, TWIN, order};
-use parking_lot::Mutex;
+use crate::snapshots::{COMMAND, INCOMPLETE, TWIN, in_order, order};
+use fsutil::PIECE;
+use rustic_core::jiff::Zoned;
 use rustic_core::repofile::{Metadata, Node, NodeType, SnapshotFile};
-use rustic_core::{
-    BackupOptions, IndexedIdsStatus, ReadSource, ReadSourceEntry, Repository, RusticResult, SnapshotOptions,
-};
 use serde::{Deserialize, Serialize};
+use std::ffi::OsStr;
 use std::io::Read;
 use std::path::PathBuf;
+use store::Failure;
 
 /// A folder to be saved.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,12 +74,34 @@ pub struct Saved {
     pub problems: Vec<String>,
 }
 
-/// The snapshots whose unchanged files a pass does not read again.
-pub(crate) enum Parents {
-    /// The last ones of the same path.
-    Last,
-    /// These.
-    Chosen(Vec<String>),
+/// The numbers of [`Saved`].
+#[derive(Clone, Copy, Default)]
+struct Totals {
+    files: u64,
+    bytes: u64,
+    added: u64,
+}
+
+impl Saving {
+    fn new_snapshot(&self) -> SnapshotFile {
+        let mut snapshot = SnapshotFile::default();
+        snapshot.hostname.clone_from(&self.host);
+        snapshot.paths.add(self.name.clone());
+        COMMAND.clone_into(&mut snapshot.summary.get_or_insert_default().command);
+        snapshot
+    }
+
+    /// The parents of a new snapshot, the newest first.
+    fn parents<'a>(&self, files: &'a [SnapshotFile]) -> Vec<&'a SnapshotFile> {
+        let mut known = in_order(files.iter());
+        // A damaged snapshot may list files without their content.
+        known.retain(|snapshot| !snapshot.damaged);
+        // With a twin as the parent, all files would be read again.
+        known.retain(|snapshot| snapshot.host == self.host || !(snapshot.twin || self.is_twin));
+        let ids = order::parents(&known, &self.name).into_iter();
+        ids.filter_map(|id| files.iter().find(|file| file.id.to_hex().as_str() == id))
+            .collect()
+    }
 }
 
 impl Opened {
@@ -82,62 +126,47 @@ impl Opened {
     ///
     /// # Errors
     /// If the stream fails, or the repository can't be written: then there is no new snapshot.
-    pub fn save_stream(self, saving: &Saving, stream: impl Read + Send + 'static) -> Result<Saved, Error> {
+    pub fn save_stream(self, saving: &Saving, mut stream: impl Read) -> Result<Saved, Error> {
         let _lock = self.lock(Mode::Shared, LONG_WAIT)?;
-        let problems = Problems::default();
-        let source = Stream {
-            path: saving.folder.join(saving.entries.concat()),
-            content: Mutex::new(Some(Content(Box::new(stream), problems.clone()))),
+        let (mut store, mut snapshot) = (Store::new(&self)?, saving.new_snapshot());
+        let stored = store.add_content(|| {
+            let mut piece = Vec::with_capacity(PIECE);
+            stream.by_ref().take(PIECE as u64).read_to_end(&mut piece)?;
+            Ok(piece)
+        });
+        let (chunks, bytes) = stored.map_err(|failure| match failure {
+            Failure::File(error) => Error::Failed(error.to_string()),
+            Failure::Repository(error) => error,
+        })?;
+        let meta = Metadata {
+            mode: Some(0o600),
+            size: bytes,
+            ..Metadata::default()
         };
-        let mut snapshot = self.pass(
-            &self.indexed_for_saving()?,
+        let mut node = Node::new_node(OsStr::new(&saving.entries.concat()), NodeType::File, meta);
+        node.content = Some(chunks);
+        let tree = store.blobs.add_tree(vec![node])?;
+        snapshot.tree = store.ascend(tree, &saving.name)?;
+        let added = store.blobs.flush()?;
+        self.write_snapshot(
+            snapshot,
             saving,
-            &source,
-            Parents::Chosen(Vec::new()),
-        )?;
-        if let Some(problem) = problems.lines().pop() {
-            return Err(Error::Failed(problem));
-        }
-        let added = snapshot.summary.get_or_insert_default().data_added_packed;
-        self.write_snapshot(snapshot, saving, Vec::new(), added)
-    }
-
-    /// Stores the files of a source, but no snapshot: if a tag were added afterwards, a power cut could leave a snapshot that looks complete.
-    pub(crate) fn pass<S>(
-        &self,
-        repository: &Repository<IndexedIdsStatus>,
-        saving: &Saving,
-        source: &S,
-        parents: Parents,
-    ) -> Result<SnapshotFile, Error>
-    where
-        S: ReadSource<Open: Send, Iter: Send> + 'static,
-    {
-        let mut options = BackupOptions::default().as_path(PathBuf::from(&saving.name));
-        // Adding up the sizes for the progress takes a look at all files.
-        options.no_scan = matches!(parents, Parents::Chosen(_));
-        // A volume may have come from another board.
-        options.parent_opts.group_by = "paths".parse().ok();
-        options.parent_opts.parents = match parents {
-            Parents::Last => self.last_snapshots(saving)?,
-            Parents::Chosen(ids) => ids,
-        };
-        options.parent_opts.force = options.parent_opts.parents.is_empty();
-        let new = SnapshotOptions::default()
-            .host(saving.host.clone())
-            .command(COMMAND.to_owned());
-        let new = self.checked(new.to_snapshot())?;
-        self.storage.overlay.lock().drops_snapshots = true;
-        self.checked(repository.archive(&options, source, new, std::slice::from_ref(&saving.folder)))
+            Vec::new(),
+            Totals {
+                files: 1,
+                bytes,
+                added,
+            },
+        )
     }
 
     /// Writes a snapshot, which is marked as incomplete if there are problems.
-    pub(crate) fn write_snapshot(
+    fn write_snapshot(
         &self,
         mut snapshot: SnapshotFile,
         saving: &Saving,
         problems: Vec<String>,
-        added: u64,
+        totals: Totals,
     ) -> Result<Saved, Error> {
         let marks = [(INCOMPLETE, !problems.is_empty()), (TWIN, saving.is_twin)];
         let marks = marks
@@ -147,70 +176,19 @@ impl Opened {
         marks
             .chain(saving.tags.iter().cloned())
             .for_each(|tag| snapshot.tags.add(tag));
-        let summary = snapshot.summary.clone().unwrap_or_default();
+        let Totals { files, bytes, added } = totals;
+        let summary = snapshot.summary.get_or_insert_default();
+        summary.total_files_processed = files;
+        summary.total_bytes_processed = bytes;
+        summary.data_added_packed = added;
+        summary.backup_end = Zoned::now();
         Ok(Saved {
             id: self.add_snapshot(snapshot)?.to_hex().to_string(),
             repository: self.id(),
-            files: summary.total_files_processed,
-            bytes: summary.total_bytes_processed,
+            files,
+            bytes,
             added,
             problems,
         })
-    }
-
-    fn last_snapshots(&self, saving: &Saving) -> Result<Vec<String>, Error> {
-        let mut known = self.snapshots()?;
-        // rustic would refer to the parent's unchanged trees even if they are missing.
-        known.retain(|snapshot| !snapshot.damaged);
-        // With a twin as the parent, all files would be read again.
-        known.retain(|snapshot| snapshot.host == saving.host || !(snapshot.twin || saving.is_twin));
-        Ok(order::parents(&known, &saving.name))
-    }
-
-    pub(crate) fn indexed_for_saving(&self) -> Result<Repository<IndexedIdsStatus>, Error> {
-        if let Ok(repository) = self.reopen()?.to_indexed_ids() {
-            return Ok(repository);
-        }
-        self.storage.tolerate()?;
-        self.patch_index_in_memory()?;
-        self.checked(self.reopen()?.to_indexed_ids())
-    }
-}
-
-/// A source of one file. Its node gets no size, which restic does not need to read it.
-struct Stream {
-    path: PathBuf,
-    content: Mutex<Option<Content>>,
-}
-
-/// A stream, and its errors, which `rustic_core` only logs.
-struct Content(Box<dyn Read + Send>, Problems);
-
-impl ReadSource for Stream {
-    type Open = Content;
-    type Iter = std::iter::Once<RusticResult<ReadSourceEntry<Content>>>;
-
-    fn size(&self) -> RusticResult<Option<u64>> {
-        Ok(None)
-    }
-
-    fn entries(&self) -> Self::Iter {
-        let meta = Metadata {
-            mode: Some(0o600),
-            ..Metadata::default()
-        };
-        std::iter::once(Ok(ReadSourceEntry {
-            node: Node::new_node(self.path.file_name().unwrap_or_default(), NodeType::File, meta),
-            path: self.path.clone(),
-            open: self.content.lock().take(),
-        }))
-    }
-}
-
-impl Read for Content {
-    fn read(&mut self, bytes: &mut [u8]) -> std::io::Result<usize> {
-        self.0
-            .read(bytes)
-            .inspect_err(|error| self.1.note(error.to_string()))
     }
 }

@@ -1,24 +1,24 @@
-//! Files to be saved, read by `rustic_core`, which only logs those that can't be read.
+//! The files that are saved or copied: listing them, reading them, and finding changes by their times.
 
-use crate::empty_tree::EMPTY_TREE;
 use crate::error::Error;
 use crate::metadata::{self, changed_at, sync};
 use crate::problems::Problems;
 use crate::selection::Selection;
-use crate::watch::{FolderId, Watch};
+use crate::watch::{FolderId, MAX_CHANGES, Watch};
 use fsutil::PIECE;
+use model::Exclusions;
 use rustic_core::jiff::{SignedDuration, Timestamp};
 use rustic_core::repofile::Node;
-use rustic_core::{ReadSource, ReadSourceEntry, ReadSourceOpen, RusticError, RusticResult};
 use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 use rustix::io::Errno;
-use std::collections::btree_map;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
-use std::fs::File;
-use std::io::{BufReader, ErrorKind, Read, Result, Take};
+use std::fs::{File, Metadata};
+use std::hash::{BuildHasher as _, RandomState};
+use std::io::{ErrorKind, Result};
+use std::ops::Range;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// The kernel's clock for files is no finer.
 pub(crate) const TICK: SignedDuration = SignedDuration::from_millis(50);
@@ -44,21 +44,54 @@ pub(crate) fn open(folder: &File, path: &Path) -> Result<Option<File>> {
     }
 }
 
-/// Selected entries of a folder.
-///
-/// A file that was changed just before may change once more without a newer time. Its time of change is that of the reading instead, so the
-/// next reading finds that it is another one.
-#[derive(Clone)]
+/// Reads until the block is full, or the file ends.
+pub(crate) fn read_at(file: &File, block: &mut [u8], at: u64) -> Result<usize> {
+    let mut length = 0;
+    while length < block.len() {
+        match file.read_at(&mut block[length..], at + length as u64) {
+            Ok(0) => break,
+            Ok(more) => length += more,
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(length)
+}
+
+/// Reads a short range, as far as the file has it.
+pub(crate) fn read_range(file: &File, range: Range<u64>) -> Result<Vec<u8>> {
+    let mut bytes = vec![0; range.end.saturating_sub(range.start) as usize];
+    let length = read_at(file, &mut bytes, range.start)?;
+    bytes.truncate(length);
+    Ok(bytes)
+}
+
+/// Reads the next piece before `end`, and advances `at`.
+pub(crate) fn read_piece(file: &File, at: &mut u64, end: u64) -> Result<Vec<u8>> {
+    let bytes = read_range(file, *at..end.min(*at + PIECE as u64))?;
+    *at += bytes.len() as u64;
+    Ok(bytes)
+}
+
+fn has_changed_since(facts: &Metadata, since: Timestamp) -> bool {
+    changed_at(facts).is_none_or(|changed| is_recent(changed, since, Timestamp::now()))
+}
+
+/// Some entries of a folder, with all that is in them. Paths are relative to that folder.
 pub(crate) struct Source {
     folder: PathBuf,
-    opened: Arc<File>,
-    selection: Selection,
-    begun: Timestamp,
-    /// The last time at which the folder's file system was synced.
+    opened: File,
+    names: BTreeSet<OsString>,
+    excluded: Exclusions,
+    /// The start of the current pass.
+    pub begun: Timestamp,
+    /// The last time at which the file systems were synced.
     pub synced: Timestamp,
     watch: Option<Watch>,
+    /// The inodes of the visited folders, by the hashes of their paths. The files in a moved folder keep their times.
+    inodes: BTreeMap<u64, u64>,
+    hasher: RandomState,
     problems: Problems,
-    has_collision: Arc<AtomicBool>,
 }
 
 impl Source {
@@ -66,241 +99,219 @@ impl Source {
     pub fn new(folder: &Path, names: &[String], problems: Problems) -> std::result::Result<Self, Error> {
         let failed = |error: std::io::Error| Error::Failed(format!("reading {}: {error}", folder.display()));
         let mut source = Self {
-            opened: Arc::new(File::open(folder).map_err(failed)?),
+            opened: File::open(folder).map_err(failed)?,
             begun: Timestamp::now(),
             synced: Timestamp::now(),
             folder: folder.to_owned(),
-            selection: Selection::whole(names),
+            names: names.iter().map(OsString::from).collect(),
+            excluded: Exclusions::default(),
             watch: None,
+            inodes: BTreeMap::new(),
+            hasher: RandomState::new(),
             problems,
-            has_collision: Arc::default(),
         };
         source.sync().map_err(failed).map(|()| source)
     }
 
-    /// A write through a mapping gives its file a newer time only if the page was on the card before.
-    pub fn sync(&mut self) -> Result<()> {
-        let begun = Timestamp::now();
-        sync(&self.folder).map(|()| self.synced = begun)
-    }
-
-    /// Has a watch follow all that is read.
-    pub fn watched_by(self, watch: &Watch) -> Self {
+    /// Leaves paths out, and has a watch follow all that is visited.
+    pub fn for_backup(self, watch: &Watch, excluded: &Exclusions) -> Self {
         Self {
             watch: Some(watch.clone()),
+            excluded: excluded.clone(),
             ..self
         }
     }
 
-    /// A later pass over other entries of the same folder.
-    pub fn select(&self, selection: Selection) -> Self {
-        Self {
-            selection,
-            begun: Timestamp::now(),
-            ..self.clone()
-        }
-    }
-
-    /// True if a file was read that has the same id as an empty folder ([`crate::empty_tree`]).
-    pub fn collides_with_empty_tree(&self) -> bool {
-        self.has_collision.load(Relaxed)
-    }
-
-    /// True if a selected entry has changed since the last sync, by a look at all of them.
-    pub fn has_changed(&self) -> bool {
-        let mut changes = self.look().filter_map(|facts| changed_at(&facts));
-        changes.any(|changed| is_recent(changed, self.synced, Timestamp::now()))
-    }
-
-    /// The facts of all that is below the selected names. Of an entry that is gone, its folder tells.
-    fn look(&self) -> impl Iterator<Item = std::fs::Metadata> {
-        let mut paths: Vec<PathBuf> = self
-            .selection
-            .entries
-            .keys()
-            .map(|name| self.folder.join(name))
-            .collect();
-        std::iter::from_fn(move || {
-            let path = paths.pop()?;
-            let facts = path.symlink_metadata().ok();
-            if facts.as_ref().is_some_and(std::fs::Metadata::is_dir) {
-                let entries = std::fs::read_dir(&path).into_iter().flatten().flatten();
-                paths.extend(entries.map(|entry| entry.path()));
+    /// A write through a mapping gives its file a newer time only if the page was on the card before.
+    pub fn sync(&mut self) -> Result<()> {
+        let (begun, device) = (Timestamp::now(), self.opened.metadata()?.dev());
+        for path in self.names.iter().map(|name| self.folder.join(name)) {
+            if path
+                .symlink_metadata()
+                .is_ok_and(|facts| facts.is_dir() && facts.dev() != device)
+            {
+                sync(&path)?;
             }
-            Some(facts)
-        })
-        .flatten()
+        }
+        sync(&self.folder).map(|()| self.synced = begun)
     }
 
-    fn look_for_collision(&self, path: &Path) {
-        let mut content = [0; EMPTY_TREE.len()];
-        if let Ok(Some(mut file)) = open(&self.opened, path)
-            && file.read_exact(&mut content).is_ok()
-            && content == EMPTY_TREE
-        {
-            self.has_collision.store(true, Relaxed);
-        }
+    /// Notes a problem with an entry.
+    pub fn note(&self, below: &Path, problem: impl std::fmt::Display) {
+        self.problems
+            .note(format!("{}: {problem}", self.folder.join(below).display()));
     }
 
     /// Notes an error, unless the entry was merely removed after its folder was listed.
-    fn tolerate<T>(&self, below: &Path, result: Result<T>) -> Option<T> {
+    pub fn tolerate<T>(&self, below: &Path, result: Result<T>) -> Option<T> {
         let note = |error: &std::io::Error| {
             if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) {
-                self.problems
-                    .note(format!("{}: {error}", self.folder.join(below).display()));
+                self.note(below, error);
             }
         };
         result.inspect_err(note).ok()
     }
 
-    /// Lists what is selected of a folder.
-    fn enter(&self, below: PathBuf, mut selection: Selection) -> Level {
-        let id = self.watch.as_ref().and_then(|watch| watch.add_folder(&below));
-        if selection.is_whole {
-            let listed = self.tolerate(&below, std::fs::read_dir(self.folder.join(&below)));
-            let entries = listed
-                .into_iter()
-                .flatten()
-                .map_while(|entry| self.tolerate(&below, entry));
-            let whole = entries.map(|entry| (entry.file_name(), selection.clone()));
-            selection.entries = whole.collect();
+    /// Has the watch follow a folder, before the folder is listed.
+    pub fn enter(&self, below: &Path) -> Option<FolderId> {
+        self.watch.as_ref()?.add_folder(below)
+    }
+
+    /// The names in a folder, in the order of restic's trees.
+    pub fn list(&self, below: &Path) -> BTreeSet<OsString> {
+        if below.as_os_str().is_empty() {
+            return self.names.clone();
         }
-        Level {
-            below,
-            id,
-            entries: selection.entries.into_iter(),
+        let listed = self.tolerate(below, std::fs::read_dir(self.folder.join(below)));
+        let entries = listed
+            .into_iter()
+            .flatten()
+            .map_while(|entry| self.tolerate(below, entry));
+        entries.map(|entry| entry.file_name()).collect()
+    }
+
+    /// The selected names in a folder.
+    pub fn selected(&self, below: &Path, selection: &Selection) -> BTreeSet<OsString> {
+        match selection.is_whole {
+            true => self.list(below),
+            false => selection.entries.keys().cloned().collect(),
         }
     }
 
-    fn entry(&self, below: &Path, mut node: Node) -> ReadSourceEntry<Opening> {
+    /// An entry's full path, unless the entry is excluded.
+    fn included(&self, below: &Path) -> Option<PathBuf> {
+        (!self.excluded.excludes(below)).then(|| self.folder.join(below))
+    }
+
+    fn facts(&self, below: &Path) -> Option<Metadata> {
+        self.included(below)?.symlink_metadata().ok()
+    }
+
+    /// Describes an entry; none if it is gone, excluded or unreadable.
+    ///
+    /// A file that was changed just before may change again without a newer time. Its node gets the time of the pass instead, so the
+    /// next pass reads the file again.
+    fn node(&self, below: &Path) -> Option<Node> {
+        let mut node = self.tolerate(below, metadata::read(&self.included(below)?))?;
         let is_new = |changed| is_recent(changed, self.synced, Timestamp::now());
         if node.is_file() && node.meta.ctime.is_none_or(is_new) {
             node.meta.ctime = Some(self.begun);
         }
-        if node.is_file() && node.meta.size == EMPTY_TREE.len() as u64 {
-            self.look_for_collision(below);
+        Some(node)
+    }
+
+    /// Describes an entry of an [entered](Self::enter) folder, and remembers it for the search for changes.
+    pub fn visit(&mut self, below: &Path, folder: Option<FolderId>) -> Option<Node> {
+        let Some(node) = self.node(below) else {
+            self.inodes.remove(&self.hasher.hash_one(below));
+            return None;
+        };
+        if node.is_dir() {
+            self.inodes.insert(self.hasher.hash_one(below), node.meta.inode);
+        } else {
+            self.watch_file(node.meta.inode, folder);
         }
-        let path = self.folder.join(below);
-        let open = Some(Opening {
-            folder: self.opened.clone(),
-            below: below.to_owned(),
-            size: node.meta.size,
-            path: path.clone(),
-            problems: self.problems.clone(),
-        });
-        ReadSourceEntry { path, node, open }
-    }
-}
-
-impl ReadSource for Source {
-    type Open = Opening;
-    type Iter = Entries;
-
-    fn size(&self) -> RusticResult<Option<u64>> {
-        let sizes = self
-            .look()
-            .filter(std::fs::Metadata::is_file)
-            .map(|facts| facts.len());
-        Ok(Some(sizes.fold(0, u64::saturating_add)))
+        Some(node)
     }
 
-    fn entries(&self) -> Entries {
-        Entries {
-            levels: vec![self.enter(PathBuf::new(), self.selection.clone())],
-            source: self.clone(),
+    fn watch_file(&self, inode: u64, folder: Option<FolderId>) {
+        if let Some((watch, folder)) = self.watch.as_ref().zip(folder) {
+            watch.add_file(inode, folder);
         }
     }
-}
 
-/// A folder whose entries are being read.
-struct Level {
-    below: PathBuf,
-    id: Option<FolderId>,
-    entries: btree_map::IntoIter<OsString, Selection>,
-}
+    /// Opens a file; none if it is gone or unreadable.
+    pub fn open(&self, below: &Path) -> Option<File> {
+        self.tolerate(below, open(&self.opened, below)).flatten()
+    }
 
-/// The entries in the order of restic's trees, each folder before its content.
-pub(crate) struct Entries {
-    levels: Vec<Level>,
-    source: Source,
-}
-
-impl Iterator for Entries {
-    type Item = RusticResult<ReadSourceEntry<Opening>>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let source = &self.source;
-        loop {
-            let level = self.levels.last_mut()?;
-            let Some((name, selection)) = level.entries.next() else {
-                self.levels.pop();
-                continue;
-            };
-            let (below, id) = (level.below.join(name), level.id);
-            let Some(node) = source.tolerate(&below, metadata::read(&source.folder.join(&below))) else {
-                continue;
-            };
-            if node.is_dir() {
-                self.levels.push(source.enter(below.clone(), selection));
-            } else if let Some((watch, folder)) = source.watch.as_ref().zip(id) {
-                watch.add_file(node.meta.inode, folder);
+    /// All entries in the order of restic's trees, each folder before its content.
+    pub fn entries(&self) -> impl Iterator<Item = (PathBuf, Node)> {
+        let mut paths: Vec<PathBuf> = self.names.iter().rev().map(PathBuf::from).collect();
+        std::iter::from_fn(move || {
+            let path = paths.pop()?;
+            let node = self.node(&path);
+            if node.as_ref().is_some_and(Node::is_dir) {
+                paths.extend(self.list(&path).iter().rev().map(|name| path.join(name)));
             }
-            return Some(Ok(source.entry(&below, node)));
-        }
+            Some(node.map(|node| (path, node)))
+        })
+        .flatten()
     }
-}
 
-/// A file that is to be opened.
-pub(crate) struct Opening {
-    folder: Arc<File>,
-    /// Its path below the folder.
-    below: PathBuf,
-    size: u64,
-    path: PathBuf,
-    problems: Problems,
-}
+    /// The size of all files.
+    pub fn size(&self) -> u64 {
+        let (mut paths, mut size) = (Vec::from_iter(self.names.iter().map(PathBuf::from)), 0_u64);
+        while let Some(path) = paths.pop() {
+            match self.facts(&path) {
+                Some(facts) if facts.is_file() => size = size.saturating_add(facts.len()),
+                Some(facts) if facts.is_dir() => {
+                    let entries = std::fs::read_dir(self.folder.join(&path))
+                        .into_iter()
+                        .flatten()
+                        .flatten();
+                    paths.extend(entries.map(|entry| path.join(entry.file_name())));
+                }
+                _ => {}
+            }
+        }
+        size
+    }
 
-impl ReadSourceOpen for Opening {
-    type Reader = Reading;
-
-    fn open(self) -> RusticResult<Reading> {
-        let opened = open(&self.folder, &self.below).inspect_err(|error| {
-            self.problems.note(format!("{}: {error}", self.path.display()));
-        });
-        // One that is gone by now is left out, like those that went before.
-        let opened = opened.and_then(|file| file.ok_or_else(|| ErrorKind::NotFound.into()));
-        let opened = opened.map_err(|error| {
-            RusticError::with_source(
-                rustic_core::ErrorKind::InputOutput,
-                "opening a file failed",
-                error,
-            )
-        });
-        // `rustic_core` reads 4 KiB at a time.
-        let buffer = usize::try_from(self.size).map_or(PIECE, |size| size.min(PIECE));
-        Ok(Reading {
-            // One that grows is saved as long as it was.
-            file: BufReader::with_capacity(buffer, opened?.take(self.size)),
-            path: self.path,
-            problems: self.problems,
+    /// True if a selected entry has changed. A removal changes the entry's folder.
+    pub fn has_changed(&self, below: &Path, selection: &Selection, since: Timestamp) -> bool {
+        self.selected(below, selection).into_iter().any(|name| {
+            let path = below.join(&name);
+            self.facts(&path).is_some_and(|facts| {
+                has_changed_since(&facts, since)
+                    || facts.is_dir() && self.has_changed(&path, selection.below(&name), since)
+            })
         })
     }
-}
 
-/// A file that is being read.
-pub(crate) struct Reading {
-    file: BufReader<Take<File>>,
-    path: PathBuf,
-    problems: Problems,
-}
+    /// Finds changes without the watch's events, by the times of all entries. Selects everything if the changes are too many.
+    pub fn find_changes(&mut self, since: Timestamp) -> Selection {
+        // Folders that are gone are forgotten: a new folder may get both the name and the inode.
+        let (mut known, mut allowed) = (std::mem::take(&mut self.inodes), MAX_CHANGES);
+        self.changes_in(Path::new(""), since, &mut known, &mut allowed)
+            .unwrap_or_else(|| Selection::all().clone())
+    }
 
-impl Read for Reading {
-    fn read(&mut self, bytes: &mut [u8]) -> Result<usize> {
-        self.file.read(bytes).inspect_err(|error| {
-            if error.kind() != ErrorKind::Interrupted {
-                self.problems.note(format!("{}: {error}", self.path.display()));
+    fn changes_in(
+        &mut self,
+        below: &Path,
+        since: Timestamp,
+        known: &mut BTreeMap<u64, u64>,
+        allowed: &mut usize,
+    ) -> Option<Selection> {
+        let (watched, mut selection) = (self.enter(below), Selection::default());
+        for name in self.list(below) {
+            let path = below.join(&name);
+            let key = self.hasher.hash_one(path.as_path());
+            let inode = known.remove(&key);
+            let inner = match self.facts(&path) {
+                None => (!self.excluded.excludes(&path)).then(|| Selection::all().clone()),
+                Some(facts) if !facts.is_dir() => {
+                    self.watch_file(facts.ino(), watched);
+                    has_changed_since(&facts, since).then(Selection::default)
+                }
+                Some(facts) if inode == Some(facts.ino()) => {
+                    self.inodes.insert(key, facts.ino());
+                    let mut inner = self.changes_in(&path, since, known, allowed)?;
+                    // After the listing, so that a removal just before the listing is noticed.
+                    inner.has_lost_names = self
+                        .facts(&path)
+                        .is_none_or(|facts| has_changed_since(&facts, since));
+                    (!inner.is_empty()).then_some(inner)
+                }
+                Some(_) => Some(Selection::all().clone()),
+            };
+            if let Some(inner) = inner {
+                *allowed = allowed.checked_sub(1)?;
+                selection.entries.insert(name, inner);
             }
-        })
+        }
+        Some(selection)
     }
 }
 

@@ -74,8 +74,6 @@ pub(crate) struct Overlay {
     pub hidden_indexes: Vec<Id>,
     /// An additional index file.
     pub extra_index: Option<(Id, Bytes)>,
-    /// Snapshot files are dropped: the caller writes the snapshot once it knows its tags.
-    pub drops_snapshots: bool,
 }
 
 /// The files of a named repository.
@@ -255,9 +253,6 @@ impl WriteBackend for Storage {
     }
 
     fn write_bytes(&self, kind: FileType, id: &Id, _: bool, content: BytesList) -> RusticResult<()> {
-        if kind == FileType::Snapshot && self.overlay.lock().drops_snapshots {
-            return Ok(());
-        }
         let written = self.leased(|files| files.write(kind.into(), id, content));
         self.checked("writing", written)
     }

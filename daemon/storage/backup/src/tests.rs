@@ -5,6 +5,7 @@ mod cheap_key;
 mod damage;
 mod locks;
 mod moments;
+mod pauses;
 mod reads;
 mod sftp;
 mod staging;

@@ -18,6 +18,7 @@ use fanotify::Fanotify;
 use folders::Folders;
 use inodes::Inodes;
 use inotify::Inotify;
+use model::Exclusions;
 use parking_lot::Mutex;
 use rustic_core::jiff::Timestamp;
 use rustix::fs::{Mode, OFlags};
@@ -94,6 +95,7 @@ struct State {
     root: PathBuf,
     /// The root's entries that matter.
     names: Vec<String>,
+    excluded: Exclusions,
     /// None once a limit is reached.
     notifiers: Option<Notifiers>,
     /// The paths of the folders, below the root.
@@ -142,10 +144,11 @@ fn short(inode: u64) -> u32 {
 
 impl Watch {
     /// Begins to watch these entries of a folder. Passes add the folders below them.
-    pub fn new(root: &Path, names: &[String]) -> Self {
+    pub fn new(root: &Path, names: &[String], excluded: &Exclusions) -> Self {
         let state = Arc::new(Mutex::new(State {
             root: root.to_owned(),
             names: names.to_vec(),
+            excluded: excluded.clone(),
             notifiers: Some(Notifiers::default()),
             folders: Folders::default(),
             files: Vec::new(),
@@ -222,7 +225,7 @@ impl State {
     }
 
     fn matters(&self, path: &Path) -> bool {
-        self.names.iter().any(|name| path.starts_with(name))
+        self.names.iter().any(|name| path.starts_with(name)) && !self.excluded.excludes(path)
     }
 
     fn drain(&mut self) {

@@ -3,18 +3,16 @@
 use super::frames::{self, BLOCK, Content, Entry, Kind};
 use super::known::File as KnownFile;
 use super::{Known, hash};
-use crate::error::{Error, explain};
+use crate::error::Error;
 use crate::problems::Problems;
-use crate::source::{Source, open};
-use rustic_core::ReadSource as _;
+use crate::source::{Source, open, read_at};
 use rustic_core::repofile::Node;
 use rustix::fs::{SeekFrom, seek};
 use rustix::io::Errno;
 use std::collections::HashMap;
 use std::fs::File;
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 /// The hash of a block that has only zeros.
@@ -36,10 +34,9 @@ pub fn send(folder: &Path, entries: &[String], known: &Known, out: &mut impl Wri
 
 fn send_all(folder: &Path, entries: &[String], known: &Known, out: &mut impl Write) -> Result<(), Error> {
     let failed = |error: io::Error| Error::Failed(format!("reading {}: {error}", folder.display()));
-    let unread = |error: Box<rustic_core::RusticError>| Error::Failed(explain(&error));
     let problems = Problems::default();
     let source = Source::new(folder, entries, problems.clone())?;
-    let total = source.size().map_err(unread)?.unwrap_or_default();
+    let total = source.size();
     frames::write(out, Kind::Total, &[&total.to_le_bytes()]).map_err(failed)?;
     let mut sender = Sender {
         folder: File::open(folder).map_err(failed)?,
@@ -48,12 +45,9 @@ fn send_all(folder: &Path, entries: &[String], known: &Known, out: &mut impl Wri
         block: vec![0; BLOCK],
         out,
     };
-    for entry in source.entries() {
-        let entry = entry.map_err(unread)?;
-        if let Ok(path) = entry.path.strip_prefix(folder) {
-            let sent = sender.send(path, entry.node);
-            sent.map_err(|error| Error::Failed(format!("reading {}: {error}", entry.path.display())))?;
-        }
+    for (path, node) in source.entries() {
+        let sent = sender.send(&path, node);
+        sent.map_err(|error| Error::Failed(format!("reading {}: {error}", folder.join(&path).display())))?;
     }
     let problems = problems.lines();
     if !problems.is_empty() {
@@ -166,18 +160,4 @@ fn is_hole(file: &File, at: u64, length: usize) -> bool {
         Ok(data) => data >= at + length as u64,
         Err(error) => error == Errno::NXIO,
     }
-}
-
-/// Reads until the block is full, or the file ends.
-fn read_at(file: &File, block: &mut [u8], at: u64) -> io::Result<usize> {
-    let mut length = 0;
-    while length < block.len() {
-        match file.read_at(&mut block[length..], at + length as u64) {
-            Ok(0) => break,
-            Ok(more) => length += more,
-            Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(length)
 }

@@ -3,18 +3,29 @@
 use super::*;
 use std::process::Stdio;
 
-fn begin(board: &Board) -> Moment {
+pub(super) fn begin(board: &Board) -> Moment {
     board.open().begin_moment(vec![board.saving()]).unwrap()
 }
 
-fn shell(board: &Board, script: &str) {
+pub(super) fn shell(board: &Board, script: &str) {
     let mut shell = Command::new("sh");
     shell.args(["-ec", script]).current_dir(board.path("db/_data"));
     assert!(shell.status().unwrap().success(), "{script}");
 }
 
-/// Ends the backup, and checks that it has the files as they are now, with the totals that a single pass finds.
-fn check_finished(board: &Board, moment: Moment) {
+/// Ends the backup after `resume` has run. Checks that the backup has the files and the totals from before that.
+pub(super) fn check_moment(board: &Board, moment: Moment, resume: impl FnOnce()) {
+    let data = board.path("db/_data");
+    let expected = seen(&data);
+    let facts = expected
+        .keys()
+        .map(|path| data.join(path).symlink_metadata().unwrap());
+    let totals = facts
+        .filter(|facts| !facts.is_dir())
+        .fold((0_u64, 0_u64), |(files, bytes), facts| {
+            (files + 1, bytes + if facts.is_file() { facts.len() } else { 0 })
+        });
+    resume();
     let saved = moment.finish(&[]).unwrap().remove(0);
     let snapshots = board.open().snapshots().unwrap();
     assert!(
@@ -22,9 +33,8 @@ fn check_finished(board: &Board, moment: Moment) {
         "{snapshots:?}"
     );
     board.restore("back");
-    assert_eq!(seen(&board.path("back/_data")), seen(&board.path("db/_data")));
-    let again = board.save();
-    assert_eq!((saved.files, saved.bytes), (again.files, again.bytes));
+    assert_eq!(seen(&board.path("back/_data")), expected);
+    assert_eq!((saved.files, saved.bytes), totals);
     if !skip_without_restic() {
         board.run_restic("check --read-data").unwrap();
     }
@@ -50,8 +60,8 @@ fn later_passes_bring_every_kind_of_change() {
         "echo more >> a/here/deep/file; echo more >> new/deep/file; echo more >> linked; rm a/b/file; ln -s /etc/passwd a/b/link
          rm was-file; mkdir was-file; touch was-file/file; rmdir was-folder; echo file > was-folder",
     );
-    assert_eq!(moment.read_paused().unwrap(), [""; 0]);
-    check_finished(&board, moment);
+    assert_eq!(moment.read_paused(), [""; 0]);
+    check_moment(&board, moment, || shell(&board, "rm -r ./*"));
 }
 
 /// As LMDB and Prometheus write.
@@ -61,9 +71,9 @@ fn writes_through_a_mapping_are_found() {
         return;
     }
     let board = Board::new();
-    fs::write(board.path("db/_data/mapped"), [b'0'; 4096]).unwrap();
+    fs::write(board.path("db/_data/mapped"), noise(2 << 20)).unwrap();
     let script = "import mmap, sys\nfile = open(sys.argv[1], 'r+b')\npages = mmap.mmap(file.fileno(), 0)\n\
-                  for line in sys.stdin:\n    pages[0] = ord(line[0])\n    print(flush=True)";
+                  for line in sys.stdin:\n    pages[int(line) * 100000] = pages[0] = ord(line[0])\n    print(flush=True)";
     let mut python = Command::new("python3");
     python.args(["-c", script]).arg(board.path("db/_data/mapped"));
     let mut writer = python
@@ -80,8 +90,8 @@ fn writes_through_a_mapping_are_found() {
     write("2");
     moment.catch_up().unwrap();
     write("3");
-    moment.read_paused().unwrap();
-    check_finished(&board, moment);
+    moment.read_paused();
+    check_moment(&board, moment, || write("4"));
     drop(writer.stdin.take());
     writer.wait().unwrap();
 }
@@ -89,15 +99,18 @@ fn writes_through_a_mapping_are_found() {
 #[test]
 fn a_flood_of_changes_leads_to_a_look_at_all_files() {
     let board = Board::new();
-    shell(&board, "echo old > file");
+    shell(
+        &board,
+        "mkdir -p a/deep b; for f in file gone a/deep/file b/gone b/kept; do echo old > $f; done",
+    );
     let mut moment = begin(&board);
     for number in 0..=crate::watch::MAX_CHANGES {
         let path = board.path(&format!("db/_data/{number}"));
         fs::write(&path, "").and_then(|()| fs::remove_file(path)).unwrap();
     }
-    shell(&board, "echo new > file");
-    assert_eq!(moment.read_paused().unwrap(), [""; 0]);
-    check_finished(&board, moment);
+    shell(&board, "echo new > file; rm gone b/gone; mv a b/moved");
+    assert_eq!(moment.read_paused(), [""; 0]);
+    check_moment(&board, moment, || shell(&board, "rm -r ./*"));
 }
 
 #[test]
@@ -108,7 +121,6 @@ fn a_change_during_a_pass_is_reported_and_reasons_mark_the_snapshot() {
     let busy = board.open_with(move |_| fs::write(&file, count.fetch_add(1, Relaxed).to_string()));
     let mut moment = busy.begin_moment(vec![board.saving()]).unwrap();
     assert_eq!(moment.catch_up().unwrap(), ["/volumes/db"]);
-    assert_eq!(moment.read_paused().unwrap(), ["/volumes/db"]);
     assert_eq!(board.open().snapshots().unwrap(), []);
     moment.finish(&["it kept changing".to_owned()]).unwrap();
     assert!(board.open().snapshots().unwrap()[0].incomplete);

@@ -18,7 +18,7 @@ fn changes(parent: &Path, script: &str) -> Selection {
     let data = root.path().join("data");
     std::fs::create_dir_all(data.join("old")).unwrap();
     std::fs::write(data.join("old/file"), "old").unwrap();
-    let watch = Watch::new(root.path(), &["data".to_owned()]);
+    let watch = Watch::new(root.path(), &["data".to_owned()], &model::Exclusions::default());
     let [.., old] = ["", "data", "data/old"].map(|folder| watch.add_folder(Path::new(folder)).unwrap());
     watch.add_file(data.join("old/file").metadata().unwrap().ino(), old);
     assert!(
