@@ -252,6 +252,8 @@ pub struct AppStatus {
     pub anonymous_volumes: Vec<AppAnonymousVolume>,
     /// What it mounts, but a restore does not bring back, as phrases: `the folder /srv/photos`.
     pub left_out: Vec<String>,
+    /// Those of these phrases that name files which no backup has: folders, external volumes and excluded paths.
+    pub unsaved: Vec<String>,
     /// The titles of its volumes whose last backup at the first place is old.
     pub old_backups: Vec<String>,
     /// The titles of its volumes that have lost much of their files.
@@ -280,6 +282,9 @@ pub struct AppVolume {
     pub is_replicated: bool,
     /// True if none of these boards answers, or still has the files.
     pub is_lost: bool,
+    /// True of a folder, or a volume with `device`, that no app includes in backups.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_left_out: bool,
     /// Its last complete backup.
     pub last_backup: Option<VolumeBackup>,
     /// The same at the second place.
@@ -312,6 +317,17 @@ impl AppStatus {
                 &one.volume,
             )
         }))
+    }
+
+    /// The files that no backup has, as a sentence.
+    pub fn unsaved_notice(&self) -> Option<String> {
+        (!self.unsaved.is_empty()).then(|| {
+            format!(
+                "Backups of {} leave out {}.",
+                self.app.name,
+                self.unsaved.join(", ")
+            )
+        })
     }
 
     /// The data that its last backup lacks, and the data of other apps that a restore replaces, as sentences.

@@ -42,6 +42,8 @@ pub enum ConsequenceKind {
     BoardAccess,
     /// A service gets a secret of the cluster.
     SecretAccess,
+    /// Backups no longer save some data, or begin to save a folder of a board.
+    BackupScope,
     /// A kind of a later release.
     #[default]
     #[serde(other)]

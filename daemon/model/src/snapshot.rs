@@ -202,9 +202,9 @@ impl Snapshot {
         self.id.get(..8).unwrap_or(&self.id)
     }
 
-    /// The name of its volume, if it is of one.
+    /// The name of its volume, or the path of its board's folder.
     pub fn volume(&self) -> Option<&str> {
-        self.path.strip_prefix(VOLUMES_PATH)
+        crate::data_name(&self.path)
     }
 
     /// The name of its image, if it is of one.

@@ -228,6 +228,11 @@ impl LabelOptions {
             "sign_in" => self.sign_in = truth()?,
             "sign_in.except" => self.open_paths = route::paths(value)?,
             "tunnel" => self.is_tunnel = truth()?,
+            "backup.include" | "backup.exclude" => {
+                return Err(
+                    "belongs to the container: use --container-label, or labels outside of deploy".to_owned(),
+                );
+            }
             _ if self.update.read(name, value)? => {}
             _ => return Err(format!("not known; the valid labels are {KNOWN}")),
         }

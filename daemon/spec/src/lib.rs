@@ -23,6 +23,7 @@
 //! Pure: results depend on the arguments alone. This crate must not know clocks or the cluster.
 #![deny(missing_docs)]
 
+mod backup_scope;
 mod confinement;
 mod constraint;
 mod data_mounts;
@@ -45,6 +46,7 @@ mod timestamp;
 pub mod validate;
 mod volume_option;
 
+pub use backup_scope::{BackupChoice, EXCLUDE_LABEL, INCLUDE_LABEL};
 pub use confinement::{
     CONFINED, OWN_TUNNEL, ReservedVolume, capability_name, is_confined, is_own_tunnel, is_privileged,
 };

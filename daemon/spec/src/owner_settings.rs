@@ -2,7 +2,7 @@
 //!
 //! The service has the value, and a label records the value that the file gave. So a setting changes in one transaction with its record.
 
-use crate::{ROUTE_LABEL, SIGN_IN_LABEL};
+use crate::{EXCLUDE_LABEL, INCLUDE_LABEL, ROUTE_LABEL, SIGN_IN_LABEL};
 use model::{PortConfig, Reference, ServiceSpec, UPDATE_LABEL};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const REACH_LABEL: &str = "bramble.reach";
 const RECORD_LABEL: &str = "com.bramble.app.settings";
 const LABELS: [&str; 4] = [ROUTE_LABEL, REACH_LABEL, SIGN_IN_LABEL, UPDATE_LABEL];
+const CONTAINER_LABELS: [&str; 2] = [INCLUDE_LABEL, EXCLUDE_LABEL];
 const IMAGE: &str = "image";
 const REPLICAS: &str = "replicas";
 /// The prefix of a variable's key.
@@ -28,6 +29,10 @@ fn values(spec: &ServiceSpec) -> BTreeMap<String, String> {
     let labels = LABELS
         .iter()
         .filter_map(|label| Some(((*label).to_owned(), spec.labels.get(*label)?.clone())));
+    let of_container = CONTAINER_LABELS.iter().filter_map(|label| {
+        let labels = spec.task_template.container_spec.as_ref()?.labels.as_ref()?;
+        Some(((*label).to_owned(), labels.get(*label)?.clone()))
+    });
     let variables = spec
         .task_template
         .container_spec
@@ -48,6 +53,7 @@ fn values(spec: &ServiceSpec) -> BTreeMap<String, String> {
     let ports = spec.ports().iter().flat_map(PortConfig::unfolded);
     labels
         .chain(ports.map(|port| (port_key(&port), port.target_port.to_string())))
+        .chain(of_container)
         .chain(variables)
         .chain(replicas)
         .chain([(IMAGE.to_owned(), image)])
@@ -64,6 +70,7 @@ fn set(spec: &mut ServiceSpec, key: &str, value: Option<&String>) {
             all.sort();
             container.env = Some(all).filter(|all| !all.is_empty());
         }
+        (_, INCLUDE_LABEL | EXCLUDE_LABEL, _) => set_container_label(container, key, value),
         (_, IMAGE, _) => container.image = value.cloned(),
         (_, REPLICAS, _) => {
             if let Some(mode) = &mut spec.mode.replicated {
@@ -72,6 +79,18 @@ fn set(spec: &mut ServiceSpec, key: &str, value: Option<&String>) {
         }
         (.., Some(value)) => drop(spec.labels.insert(key.to_owned(), value.clone())),
         (.., None) => drop(spec.labels.remove(key)),
+    }
+}
+
+/// Sets a label of a container, or removes it.
+pub fn set_container_label(container: &mut model::ContainerSpec, label: &str, value: Option<&String>) {
+    if let Some(value) = value {
+        container
+            .labels
+            .get_or_insert_default()
+            .insert(label.to_owned(), value.clone());
+    } else if let Some(labels) = &mut container.labels {
+        labels.remove(label);
     }
 }
 
@@ -91,9 +110,10 @@ fn store(spec: &mut ServiceSpec, record: &Record) {
 
 /// True if a setting replaces the file's choice of a service's program, or of who reaches it.
 pub fn overrides_definition(spec: &ServiceSpec) -> bool {
-    record(spec)
-        .keys()
-        .any(|key| ![REPLICAS, UPDATE_LABEL].contains(&key.as_str()) && !key.starts_with(PORT))
+    record(spec).keys().any(|key| {
+        ![REPLICAS, UPDATE_LABEL, INCLUDE_LABEL, EXCLUDE_LABEL].contains(&key.as_str())
+            && !key.starts_with(PORT)
+    })
 }
 
 /// Records an owner's change of a stack's service.
@@ -127,6 +147,7 @@ pub fn keep(current: &ServiceSpec, wanted: &mut ServiceSpec) -> Vec<String> {
     let (own, of_file, mut record) = (values(current), values(wanted), record(current));
     let is_known = |key: &str| {
         LABELS.contains(&key)
+            || CONTAINER_LABELS.contains(&key)
             || [IMAGE, REPLICAS].contains(&key)
             || key.starts_with(VARIABLE)
             || key.starts_with(PORT) && !own.contains_key(key)

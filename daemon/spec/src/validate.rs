@@ -59,6 +59,9 @@ fn checked(spec: &ServiceSpec, container: impl Fn(&ContainerSpec) -> Result<(), 
     mode(spec)?;
     LabelOptions::of_service(spec).map_err(|error| Error::invalid(error.to_string()))?;
     task(&spec.task_template, container)?;
+    if let Some(container) = &spec.task_template.container_spec {
+        crate::BackupChoice::of(container).map_err(Error::Invalid)?;
+    }
     for config in [&spec.update_config, &spec.rollback_config].into_iter().flatten() {
         update(config)?;
     }

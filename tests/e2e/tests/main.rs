@@ -94,6 +94,7 @@ mod review_updates;
 mod roles;
 mod routed;
 mod routes;
+mod saved_folders;
 mod secrets_configs;
 mod security;
 mod settings;

@@ -28,6 +28,9 @@ services:
     image: ghcr.io/immich-app/immich-machine-learning:v3
     volumes:
       - models:/cache
+    labels:
+      # The models are downloaded again when they are needed.
+      bramble.backup.exclude: /cache
     # The server works without this service, and gets its memory first on a board that is too small for both.
     depends_on: [server]
     # The image has its own test.

@@ -22,6 +22,8 @@ services:
       - config:/config
       - cache:/cache
       - media:/media:ro
+    labels:
+      bramble.backup.exclude: /cache
     # The image has its own test. The first start creates a database, which is slow on an SD card.
     healthcheck:
       timeout: 20s

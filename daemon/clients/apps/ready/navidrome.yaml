@@ -9,6 +9,8 @@ services:
     volumes:
       - data:/data
       - media:/music:ro
+    labels:
+      bramble.backup.exclude: /data/cache/*
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:4533/ping"]
       timeout: 20s

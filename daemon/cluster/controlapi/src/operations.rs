@@ -95,7 +95,13 @@ fn check_volumes(spec: &OperationSpec) -> Result<(), Error> {
         return Err(Error::invalid(format!("specify 1 to {MAX_VOLUMES} volumes")));
     }
     for (at, name) in names.iter().enumerate() {
-        model::check_volume_name(name).map_err(Error::Invalid)?;
+        let checked = match spec {
+            OperationSpec::Backup(_) | OperationSpec::Restore(_) | OperationSpec::RestoreApp(_) => {
+                model::check_data_name(name)
+            }
+            _ => model::check_volume_name(name),
+        };
+        checked.map_err(Error::Invalid)?;
         if names[..at].contains(name) {
             return Err(Error::invalid(format!("volume {name} is specified twice")));
         }

@@ -20,6 +20,7 @@ mod quorum;
 mod rehearsals;
 mod restarts;
 mod restores;
+mod saved_folders;
 mod scenarios;
 mod simulated;
 mod simulation;

@@ -36,14 +36,14 @@ fn back_up(home: &mut Home, app: &str) -> Result<Vec<String>, String> {
 }
 
 /// Changes a service's template without replacing its task.
-fn edit(home: &mut Home, name: &str, change: impl FnOnce(&mut ContainerSpec)) {
+pub fn edit(home: &mut Home, name: &str, change: impl FnOnce(&mut ContainerSpec)) {
     let mut service = home.simulated.service(name).unwrap();
     change(service.spec.task_template.container_spec.as_mut().unwrap());
     home.simulated.commit(Transaction::new().update(service));
     home.pass(1);
 }
 
-fn copy_of(home: &mut Home, id: &OperationId, index: usize) -> TaskSpec {
+pub fn copy_of(home: &mut Home, id: &OperationId, index: usize) -> TaskSpec {
     let name = format!("{}_{index}", rehearsal_name(id));
     home.until("the copy", |home| {
         home.simulated.view.service_named(&name).is_some()

@@ -3,7 +3,7 @@
 use backup::{Checked, Forgotten, Saved, Staged};
 use futures::StreamExt as _;
 use management::{BackupStep, Progress, SavedVolume, StagingPass, StepOutput};
-use model::{MountPoint, NodeId, VOLUMES_PATH, size_in_words};
+use model::{MountPoint, NodeId, size_in_words};
 use serde::Deserialize;
 use serde_json::Value;
 use server::Error;
@@ -192,7 +192,7 @@ impl<'a> Answer<'a> {
                 let volumes = checked
                     .last_damaged
                     .iter()
-                    .filter_map(|path| path.strip_prefix(VOLUMES_PATH));
+                    .filter_map(|path| model::data_name(path));
                 backup.damaged = volumes.map(str::to_owned).collect();
             }
             BackupStep::Forget(_) => {

@@ -25,6 +25,7 @@ mod put_back;
 mod requests;
 mod restore;
 mod save;
+mod scope;
 
 pub(crate) use barriers::Barriers;
 pub use cluster::remove_left_copy;

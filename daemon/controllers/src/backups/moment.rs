@@ -12,7 +12,6 @@ use super::process::Process;
 use crate::lines::Lines;
 use backup::Saved;
 use backup::job::{Order, Standing};
-use model::VOLUMES_PATH;
 use serde::de::DeserializeOwned;
 use server::backend::backups::Barrier;
 use std::collections::BTreeSet;
@@ -169,10 +168,9 @@ impl Moment<'_> {
         };
         passed?;
         let mut standing: Standing = self.ask(&Order::ReadPaused).await?;
-        standing.changed.retain(|path| {
-            path.strip_prefix(VOLUMES_PATH)
-                .is_none_or(|name| !live_volumes.contains(name))
-        });
+        standing
+            .changed
+            .retain(|path| model::data_name(path).is_none_or(|name| !live_volumes.contains(name)));
         Ok(standing)
     }
 

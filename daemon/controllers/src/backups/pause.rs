@@ -30,6 +30,12 @@ pub(crate) struct Users {
     pub(super) hooks: Arc<tokio::sync::Mutex<()>>,
 }
 
+/// True if a mount has any part of a folder of the board.
+fn is_of_folder(mount: &model::LocalMount, folder: &str) -> bool {
+    mount.kind == "bind"
+        && spec::folder(&mount.source).is_some_and(|path| model::data_overlaps(&path, folder))
+}
+
 impl Backend {
     pub(crate) fn users_of_volumes(&self) -> Users {
         Users {
@@ -66,6 +72,9 @@ impl Users {
                     .used_by(&container.id)
                     .iter()
                     .any(|used| names.contains(&used.name))
+                    || names
+                        .iter()
+                        .any(|name| container.mounts.iter().any(|mount| is_of_folder(mount, name)))
             };
             living.filter(uses).collect()
         });
@@ -127,11 +136,13 @@ impl Users {
     pub async fn writers(&self, volumes: &[String]) -> Result<Writers, String> {
         let mut running = self.living(volumes).await.map_err(|error| error.to_string())?;
         let written = |container: &LocalContainer| {
-            let mounts = container
-                .mounts
-                .iter()
-                .filter(|mount| mount.writable && volumes.contains(&mount.name));
-            mounts.map(|mount| mount.name.clone()).collect::<Vec<_>>()
+            let is_written = |name: &&String| {
+                container
+                    .mounts
+                    .iter()
+                    .any(|mount| mount.writable && (mount.name == **name || is_of_folder(mount, name)))
+            };
+            volumes.iter().filter(is_written).cloned().collect::<Vec<_>>()
         };
         running.retain(|container| container.state == LocalState::Running && !written(container).is_empty());
         let is_exempt = |container: &LocalContainer| {

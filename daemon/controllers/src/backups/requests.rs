@@ -3,7 +3,7 @@
 use controlapi::ClusterView;
 use management::{BackupStep, Operation, OperationSpec, Save, StepRepository};
 use model::settings::backup::{REPOSITORY, SCHEDULE, key_and_access};
-use model::{BackupPlace, ClusterMark, Hidden, Keep, OperationId, SnapshotTag, VOLUMES_PATH};
+use model::{BackupPlace, ClusterMark, Hidden, Keep, OperationId, SnapshotTag};
 use server::Error;
 use server::backend::backups::{BackupAction, BackupRequest};
 
@@ -79,7 +79,7 @@ pub(super) fn for_step(
         BackupStep::Restore { restore, staged } => BackupRequest {
             action: BackupAction::Restore,
             snapshot: restore.snapshot.clone(),
-            path: format!("{VOLUMES_PATH}{}", restore.source),
+            path: model::snapshot_path(&restore.source),
             volume: restore.volume.clone(),
             replace: restore.replace,
             partial: restore.partial,
@@ -98,6 +98,7 @@ pub(super) fn for_share(common: BackupRequest, share: &Save) -> BackupRequest {
         pause: !share.live,
         apps: share.apps.clone(),
         done: share.done.clone(),
+        scope: share.scope.clone(),
         ..common
     }
 }

@@ -14,7 +14,7 @@ use backup::{Measured, Reuse, Shortage, Staged, StagedRestore, StagingState};
 use fsutil::threads::run_blocking;
 use futures::FutureExt as _;
 use management::{Restore, StagingPass};
-use model::{OperationId, VOLUMES_PATH, size_in_words};
+use model::{OperationId, size_in_words};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -45,7 +45,7 @@ pub(super) struct Wanted {
 
 impl Wanted {
     pub fn of(restore: &Restore) -> Self {
-        let path = format!("{VOLUMES_PATH}{}", restore.source);
+        let path = model::snapshot_path(&restore.source);
         Self {
             subject: [restore.snapshot.clone(), path, restore.volume.clone()],
             replace: restore.replace,
@@ -104,7 +104,7 @@ impl Pending {
             folder: self.area.files(),
             alone: self.area.is_replicated,
             reuse: Reuse {
-                live: self.area.live.clone(),
+                live: self.area.live_data(),
                 scratch: self.area.scratch(),
             },
         }
@@ -150,6 +150,7 @@ impl Share {
                 .staging_area(self.operation.as_ref(), wanted.volume(), wanted.replace)?;
             match read_receipt(area.swapped_receipt().as_deref(), &wanted) {
                 Some(staged) => self.done.push((area.name, staged)),
+                None if area.is_exposed() && self.goal == Goal::Pass(StagingPass::Fetch) => {}
                 None => self.pending.push(Pending { wanted, area }),
             }
         }
@@ -224,8 +225,8 @@ impl Backend {
         request: BackupRequest,
         repository: Repository,
     ) -> Result<Restoring, Error> {
-        model::check_volume_name(&request.volume).map_err(Error::Invalid)?;
-        if !request.path.starts_with(VOLUMES_PATH) {
+        model::check_data_name(&request.volume).map_err(Error::Invalid)?;
+        if model::data_name(&request.path).is_none() {
             return Err(Error::Invalid(format!("{} is not a volume", request.path)));
         }
         if request.replace {

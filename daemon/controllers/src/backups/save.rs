@@ -5,6 +5,7 @@ use super::barriers::Barriers;
 use super::moment::Moment;
 use super::pause::Users;
 use super::process::Process;
+use super::scope::{self, Prepared};
 use crate::Backend;
 use crate::lines::Lines;
 use backup::Saving;
@@ -12,7 +13,7 @@ use backup::job::Work;
 use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
 use management::backup_groups::{Member, User, groups};
-use model::{OperationId, SnapshotTag, VOLUMES_PATH};
+use model::{OperationId, SnapshotTag};
 use serde_json::json;
 use server::Error;
 use server::backend::backups::BackupRequest;
@@ -49,10 +50,18 @@ impl Backend {
             volumes: request.volumes.clone(),
             apps: request.apps.clone(),
             done: request.done.clone(),
+            scope: request.scope.clone(),
             ..management::Save::default()
         };
         let only_apps = !request.moment.is_empty();
-        let grouped = run_blocking(move || groups(volumes.with_files(), &users, &share, only_apps));
+        let grouped = run_blocking(move || {
+            groups(
+                scope::candidates(&volumes, &share.scope),
+                &users,
+                &share,
+                only_apps,
+            )
+        });
         let groups = grouped.await.map_err(Error::internal)?;
         Ok(SavingVolumes {
             groups,
@@ -109,11 +118,14 @@ impl SavingVolumes {
             "" => SnapshotTag::Moment.with(OperationId::generate(&mut rand::rng())),
             shared => SnapshotTag::Moment.with(shared),
         };
+        let prepared = Prepared::new(&self.volumes, &request.scope, group, lines).await?;
         let savings = group.iter().map(|member| Saving {
-            name: format!("{VOLUMES_PATH}{}", member.name),
+            name: model::snapshot_path(&member.name),
             folder: member.folder.clone(),
-            entries: vec!["_data".to_owned(), "volume.json".to_owned()],
-            excluded: model::Exclusions::default(),
+            entries: ["_data", "volume.json", volumes::EXCLUSIONS_FILE]
+                .map(str::to_owned)
+                .into(),
+            excluded: prepared.excluded(&member.name),
             host: self.host.clone(),
             is_twin: request.twins.contains(&member.name),
             tags: request

@@ -81,6 +81,26 @@ pub struct Save {
     /// True if the board joins other boards only for the anonymous volumes that it may have.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub may_be_empty: bool,
+    /// The owner's choice of what is saved.
+    #[serde(skip_serializing_if = "BackupScope::is_empty")]
+    pub scope: BackupScope,
+}
+
+/// What a board saves beside its volumes, and what it leaves out.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct BackupScope {
+    /// The included folders by their paths, and the included volumes with `device` by their names.
+    pub folders: BTreeSet<String>,
+    /// The excluded paths of volumes and folders.
+    pub excluded: BTreeMap<String, model::Exclusions>,
+}
+
+impl BackupScope {
+    fn is_empty(&self) -> bool {
+        self.folders.is_empty() && self.excluded.is_empty()
+    }
 }
 
 /// The repository that a [`BackupStep`] works on.

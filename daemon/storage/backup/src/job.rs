@@ -257,11 +257,7 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
         let _ = write_line(&json!({ "progressDetail": { "current": current, "total": total } }));
     });
     let report = report.on_waiting(|reason| drop(write_line(&json!({ "waiting": reason }))));
-    let report = report.on_begin(|path| {
-        drop(write_line(
-            &json!({ "id": path.strip_prefix(model::VOLUMES_PATH) }),
-        ))
-    });
+    let report = report.on_begin(|path| drop(write_line(&json!({ "id": model::data_name(path) }))));
     let (sender, messages) = sync_channel(1);
     let open_with = |report| {
         let prepared = prepare(&job.place, report)?;

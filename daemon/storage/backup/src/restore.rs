@@ -71,7 +71,7 @@ pub struct Restored {
 /// The files that a restore may reuse.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reuse {
-    /// The folder that the restored one will replace, on the same file system. Its files are only read and linked.
+    /// The folder that the restored `_data` will replace, on the same file system. Its files are only read and linked.
     pub live: Option<PathBuf>,
     /// A folder on that file system for the restore's own records and incomplete files.
     pub scratch: PathBuf,

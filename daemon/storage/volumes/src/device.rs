@@ -80,6 +80,11 @@ pub(super) fn read(options: &Labels) -> Result<Device, String> {
 }
 
 impl Device {
+    /// The folder of the board, if this is a bind mount.
+    pub fn into_folder(self) -> Option<String> {
+        self.flags.contains(MsFlags::MS_BIND).then_some(self.source)
+    }
+
     /// The server of a Windows share (`//nas/films`) whose options name no address: the kernel does not look the name up.
     fn share_server(&self) -> Option<&str> {
         let is_address = |word: &String| word.starts_with("addr=") || word.starts_with("ip=");

@@ -55,7 +55,12 @@ impl HeldNames {
     /// This board's side in the transfer of a volume; none if the volume is in none.
     pub fn side(&self, name: &str) -> Option<&Side> {
         let mut journals = self.journals.values();
-        let journal = journals.find(|journal| journal.volumes.iter().any(|other| other == name))?;
+        let journal = journals.find(|journal| {
+            journal
+                .volumes
+                .iter()
+                .any(|other| model::data_overlaps(other, name))
+        })?;
         Some(&journal.side)
     }
 

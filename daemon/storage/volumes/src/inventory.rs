@@ -69,7 +69,10 @@ impl Volumes {
         let journals = self.journals().into_values();
         let staged =
             journals.filter(|journal| matches!(journal.side, Side::Restoring { staged: Some(_), .. }));
-        for name in staged.flat_map(|journal| journal.volumes) {
+        for name in staged
+            .flat_map(|journal| journal.volumes)
+            .filter(|name| self.saved_folder(name).is_none())
+        {
             let entry = inventory.volumes.entry(name).or_default();
             (entry.contents, entry.created_at) =
                 (Contents::Files, entry.created_at.or(Some(model::Timestamp::MAX)));

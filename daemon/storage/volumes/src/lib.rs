@@ -22,6 +22,7 @@
 //!          ├─ uses (which containers use which volumes), leftovers (anonymous volumes of removed tasks)
 //!          ├─ restore, transfers, moved (volumes that come, and that go), move_decisions
 //!          ├─ staging (restored files beside a volume in use), staged_restore (those files until the commit)
+//!          ├─ folders, folder_swap (saved folders of the board), excluded (paths that backups leave out)
 //!          ├─ inventory (what the leader knows of them)
 //!          ├─ places (the card, and data disks)
 //!          ├─ files (for users who browse them), put_back (restored folders on their way in)
@@ -31,8 +32,11 @@
 
 mod create;
 mod device;
+mod excluded;
 mod files;
 mod fill;
+mod folder_swap;
+mod folders;
 mod held;
 mod inventory;
 pub mod leftovers;
@@ -51,7 +55,10 @@ mod transfers;
 mod uses;
 
 pub use create::NewVolume;
+pub use excluded::{EXCLUSIONS_FILE, note_exclusions};
 pub use files::VolumeFiles;
+pub use folder_swap::KEPT_IN_PLACE;
+pub use folders::FolderView;
 pub use places::prepare_disk;
 pub use staging::StagingArea;
 pub use transfers::{Journal, Side};
@@ -173,6 +180,7 @@ impl Volumes {
             }
         }
         remove::remove_unfinished(&volumes);
+        folders::close_views(state);
         let journals = transfers::read(state);
         let undecided = moved::recover(&volumes, &replicated.borrow(), &journals);
         let is_partial = replicated.borrow().is_partial;

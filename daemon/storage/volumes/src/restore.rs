@@ -95,6 +95,7 @@ impl Volumes {
     }
 
     pub(super) fn put_restored(&self, folder: &Path, name: &str, replace: bool) -> Result<(), VolumeError> {
+        model::check_volume_name(name).map_err(|text| invalid(name, &text))?;
         self.prepare_restored(folder, name)?;
         if self.is_replicated(name) {
             let (place, data) = (self.folder(name), folder.join("_data"));
@@ -117,7 +118,7 @@ impl Volumes {
 
     /// Gives restored files the metadata of a new volume.
     pub(super) fn prepare_restored(&self, folder: &Path, name: &str) -> Result<(), VolumeError> {
-        model::check_volume_name(name).map_err(|text| invalid(name, &text))?;
+        model::check_data_name(name).map_err(|text| invalid(name, &text))?;
         // Another board or a repository has written the folder. Containers would mount whatever a link here leads to.
         if !std::fs::symlink_metadata(folder.join("_data")).is_ok_and(|data| data.is_dir()) {
             return Err(invalid(name, "the backup contains no volume data"));
@@ -187,12 +188,14 @@ impl Volumes {
     }
 }
 
-/// Leaves only the files and a `volume.json` that is safe to read: the daemon takes everything in a volume's folder for its own.
+/// Leaves only the files and the metadata that is safe to read: the daemon takes everything in a volume's folder for its own.
 fn remove_foreign_entries(folder: &Path) -> IoResult<()> {
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
         let (name, facts) = (entry.file_name(), entry.metadata()?);
-        let is_metadata = name == metadata::FILE && facts.is_file() && facts.len() <= MAX_METADATA;
+        let is_metadata = (name == metadata::FILE || name == super::EXCLUSIONS_FILE)
+            && facts.is_file()
+            && facts.len() <= MAX_METADATA;
         match facts.is_dir() {
             _ if name == "_data" || is_metadata => {}
             true => atomicfile::remove_folder(&entry.path())?,

@@ -8,11 +8,11 @@
 
 use super::restore::broken;
 use super::staging::{StagingArea, inode, key, throw_away};
-use super::{Journal, Side, VolumeError, Volumes};
+use super::{Journal, Side, VolumeError, Volumes, folder_swap};
 use fsutil::data_disks;
 use fsutil::mounts::is_in_container;
 use model::OperationId;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 impl Journal {
     /// `inodes`: those of all volumes' sealed files, or none.
@@ -47,6 +47,9 @@ impl Volumes {
     /// The folder with a volume's sealed files, on whichever disk. After the swap it has the old files.
     fn sealed_folder(&self, id: &OperationId, journal: &Journal, name: &str) -> PathBuf {
         let folder = journal.sealed_name(id, name);
+        if let Some(target) = self.saved_folder(name) {
+            return target.home.join(folder);
+        }
         let found = self
             .homes()
             .map(|home| home.join(&folder))
@@ -111,9 +114,11 @@ impl Volumes {
         areas: &[StagingArea],
         receipt: &str,
     ) -> Result<(), VolumeError> {
-        areas
-            .iter()
-            .try_for_each(|area| self.prepare_restored(&area.files(), &area.name))?;
+        check_apart(areas)?;
+        for area in areas {
+            self.prepare_restored(&area.files(), &area.name)?;
+            area.keep_excluded().map_err(|error| broken(&area.name, &error))?;
+        }
         let _lock = self.shared.lock.lock();
         let names: Vec<String> = areas.iter().map(|area| area.name.clone()).collect();
         let Some(held) = self.journals().remove(id).filter(|held| held.volumes == names) else {
@@ -122,7 +127,7 @@ impl Volumes {
                 "the restore of {names} was cancelled"
             )));
         };
-        for StagingArea { name, replace, .. } in areas {
+        for StagingArea { name, replace, .. } in areas.iter().filter(|area| area.target.is_none()) {
             self.check_replaceable(name, *replace)?;
             if is_in_container(&self.data(name)).unwrap_or(false) {
                 return Err(VolumeError::Invalid(format!(
@@ -154,9 +159,16 @@ impl Volumes {
             |name: &str, staged: u64| !waits(name, staged) && inode(&self.folder(name)) == Some(staged);
         // A board that has begun to swap has seen the commit, even if its leader has forgotten the operation since.
         let sealed = journal.sealed();
-        let committed = committed || sealed.iter().any(|(name, staged)| is_swapped(name, *staged));
+        let has_begun = |name: &str| folder_swap::has_begun(&self.sealed_folder(id, journal, name));
+        let committed = committed
+            || sealed
+                .iter()
+                .any(|(name, staged)| is_swapped(name, *staged) || has_begun(name));
         for (name, staged) in sealed.into_iter().filter(|_| committed) {
-            if waits(name, staged) {
+            if name.starts_with('/') || self.saved_folder(name).is_some() {
+                self.swap_folder(&self.sealed_folder(id, journal, name), name)
+                    .map_err(|error| broken(name, &error))?;
+            } else if waits(name, staged) {
                 let _lock = self.shared.lock.lock();
                 self.swap_in(&self.sealed_folder(id, journal, name), name)?;
             } else if !is_swapped(name, staged) {
@@ -168,6 +180,18 @@ impl Volumes {
             }
         }
         self.discard_sealed(id, journal)
+    }
+
+    fn swap_folder(&self, sealed: &Path, name: &str) -> std::io::Result<()> {
+        let target = self
+            .saved_folder(name)
+            .ok_or_else(|| std::io::Error::other("the record of the folder can't be read"))?;
+        target.check_mounted()?;
+        match sealed.try_exists()? {
+            true => folder_swap::swap(sealed, &target.path),
+            // The power failed after the old files were discarded.
+            false => Ok(()),
+        }
     }
 
     fn check_no_disk_is_missing(&self, name: &str) -> Result<(), VolumeError> {
@@ -186,4 +210,21 @@ impl Volumes {
         };
         journal.volumes.iter().try_for_each(discard)
     }
+}
+
+/// The swap of an outer folder would take the sealed files of an inner folder away.
+fn check_apart(areas: &[StagingArea]) -> Result<(), VolumeError> {
+    let folders = || {
+        areas
+            .iter()
+            .filter_map(|area| Some((&area.name, &area.target.as_ref()?.path)))
+    };
+    for (inner, path) in folders() {
+        if let Some((outer, _)) = folders().find(|(name, other)| *name != inner && path.starts_with(other)) {
+            return Err(VolumeError::Invalid(format!(
+                "{inner} is a part of {outer}: include only {outer} (bramble.backup.include), and try again"
+            )));
+        }
+    }
+    Ok(())
 }

@@ -9,15 +9,17 @@
 //! They lie beside the volume, or in the file system of a replicated volume, as hard links and renames stay within a file system. They hold
 //! no name and need no journal: their names say which operation they belong to.
 
+use super::folder_swap::{KEPT_IN_PLACE, STAGING_HOME};
+use super::folders::SavedFolder;
 use super::remove::{UNFINISHED, discard};
 use super::restore::broken;
-use super::{VolumeError, Volumes, anonymous_id, folder_names, sync};
+use super::{VolumeError, Volumes, anonymous_id, excluded, folder_names, sync};
 use exec::UNFINISHED_RESTORE;
 use model::{OperationId, is_id};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::{ErrorKind, Result as IoResult};
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 const STAGED: &str = ".staged-";
@@ -34,6 +36,8 @@ pub struct StagingArea {
     /// True if the volume is replicated.
     pub is_replicated: bool,
     pub(super) replace: bool,
+    /// The folder of the board that gets the files, instead of a volume.
+    pub(super) target: Option<SavedFolder>,
     folder: PathBuf,
 }
 
@@ -45,6 +49,34 @@ struct Swap {
 }
 
 impl StagingArea {
+    /// The folder of today's files, which the staged `_data` replaces.
+    pub fn live_data(&self) -> Option<PathBuf> {
+        let of_board = self.target.as_ref().map(|target| target.path.clone());
+        of_board.or_else(|| Some(self.live.as_ref()?.join("_data")))
+    }
+
+    /// True if the area is inside the folder that containers mount. Nothing may be staged there while they run: they could redirect the writes.
+    pub fn is_exposed(&self) -> bool {
+        self.target
+            .as_ref()
+            .is_some_and(|target| target.home.starts_with(&target.path))
+    }
+
+    /// Adds today's files at the paths that the backup has left out.
+    pub(super) fn keep_excluded(&self) -> IoResult<()> {
+        let staged = self.files().join("_data");
+        let has_data = staged.symlink_metadata().is_ok_and(|facts| facts.is_dir());
+        let Some(live) = self.live_data().filter(|_| has_data) else {
+            return Ok(());
+        };
+        let patterns = excluded::read(&self.files())?;
+        let Some(target) = &self.target else {
+            return excluded::carry_over(&live, &staged, &patterns, &[]);
+        };
+        target.check_no_repository(&patterns)?;
+        excluded::carry_over(&live, &staged, &patterns, &KEPT_IN_PLACE)
+    }
+
     /// The folder that gets `_data` and `volume.json`.
     pub fn files(&self) -> PathBuf {
         self.folder.join("files")
@@ -60,6 +92,14 @@ impl StagingArea {
     /// # Errors
     /// [`VolumeError::Failed`]
     pub fn create(&self) -> Result<(), VolumeError> {
+        if let Some(target) = &self.target
+            && !target.home.symlink_metadata().is_ok_and(|facts| facts.is_dir())
+        {
+            let made = target
+                .check_mounted()
+                .and_then(|()| std::fs::DirBuilder::new().mode(0o700).create(&target.home));
+            made.map_err(|error| broken(&self.name, &error))?;
+        }
         // Not the folders above: a disk may just have been unmounted.
         let create = |folder: &PathBuf| match std::fs::create_dir(folder) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
@@ -136,6 +176,10 @@ fn empty_trash(home: &Path) {
             tracing::warn!(%error, folder = %home.join(name).display(), "deleting the leftovers of a restore failed, retrying");
         }
     }
+    if home.ends_with(STAGING_HOME) {
+        // It stays while another restore has files in it.
+        let _ = std::fs::remove_dir(home);
+    }
 }
 
 impl Volumes {
@@ -150,7 +194,13 @@ impl Volumes {
         name: &str,
         replace: bool,
     ) -> Result<StagingArea, VolumeError> {
-        model::check_volume_name(name).map_err(VolumeError::Invalid)?;
+        model::check_data_name(name).map_err(VolumeError::Invalid)?;
+        if let Some(target) = self
+            .folder_to_restore(name, replace)
+            .map_err(|error| broken(name, &error))?
+        {
+            return self.staging_area_of_folder(operation, name, target);
+        }
         let is_replicated = self.check_target(name, replace)?;
         if !is_replicated {
             self.check_replaceable(name, replace)?;
@@ -188,7 +238,28 @@ impl Volumes {
             live: is_here.then(|| self.folder(name)),
             is_replicated,
             replace,
+            target: None,
             folder,
+        })
+    }
+
+    fn staging_area_of_folder(
+        &self,
+        operation: Option<&OperationId>,
+        name: &str,
+        target: SavedFolder,
+    ) -> Result<StagingArea, VolumeError> {
+        let id = operation
+            .filter(|id| is_id(id.as_str()))
+            .ok_or_else(|| needs_journal(name))?;
+        self.check_restorable_by(operation, name)?;
+        Ok(StagingArea {
+            name: name.to_owned(),
+            live: None,
+            is_replicated: false,
+            replace: true,
+            folder: target.home.join(format!("{STAGED}{id}-{}", key(name))),
+            target: Some(target),
         })
     }
 
@@ -204,6 +275,10 @@ impl Volumes {
                 area.name
             )));
         }
+        if area.target.is_some() {
+            return Err(needs_journal(&area.name));
+        }
+        area.keep_excluded().map_err(failed)?;
         let folder = if area.is_replicated {
             let swap = Swap {
                 inode: inode(&area.files()),
@@ -237,6 +312,7 @@ impl Volumes {
             .filter(|name| self.is_open(name));
         self.homes()
             .chain(mounted.map(|name| self.folder(&name)))
+            .chain(self.folder_homes())
             .collect()
     }
 
@@ -264,11 +340,21 @@ impl Volumes {
 
     /// The same on the file system of one volume. A backup would take the hard links from there for the volume's own.
     pub fn empty_trash_beside(&self, name: &str) {
+        if let Some(folder) = self.saved_folder(name) {
+            return empty_trash(&folder.home);
+        }
         empty_trash(&match self.is_replicated(name) {
             true => self.folder(name),
             false => self.home(name),
         });
     }
+}
+
+/// The swap of a board's folder takes several steps.
+fn needs_journal(name: &str) -> VolumeError {
+    VolumeError::Invalid(format!(
+        "{name} is a folder of the board, which only bramble restore can replace"
+    ))
 }
 
 /// The staging areas of operations in some folders, each after its operation and its volume's key.

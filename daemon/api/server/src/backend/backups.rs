@@ -54,6 +54,8 @@ pub struct BackupRequest {
     pub apps: Vec<SavedApp>,
     /// Volumes that are saved already.
     pub done: Vec<String>,
+    /// The included folders and the excluded paths.
+    pub scope: management::BackupScope,
     /// Saves this board's named images too.
     pub images: bool,
     /// Tags for new snapshots.

@@ -48,6 +48,17 @@ pub(super) async fn list(api_client: &ApiClient, place: BackupPlace) -> anyhow::
             unsaved.join(", ")
         );
     }
+    let apps = api_client
+        .call(management::api::apps(None))
+        .await
+        .unwrap_or_default();
+    let notices: Vec<String> = apps
+        .iter()
+        .filter_map(management::AppStatus::unsaved_notice)
+        .collect();
+    if !notices.is_empty() {
+        println!("\n{}", notices.join("\n"));
+    }
     if let Ok(gone) = forget::gone(api_client, &listing).await
         && !gone.is_empty()
     {

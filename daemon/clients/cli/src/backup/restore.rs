@@ -21,8 +21,8 @@ use workflows::backup::snapshots::read_request;
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct Restore {
-    /// Volume to restore from a backup.
-    #[arg(long, value_name = "VOLUME", value_parser = volume_name, group = "from-backup")]
+    /// Volume to restore from a backup, or the path of a saved folder.
+    #[arg(long, value_name = "VOLUME", value_parser = data_name, group = "from-backup")]
     volume: Option<String>,
     /// Restore the last backups of all replicated volumes whose boards are lost.
     #[arg(long, group = "from-backup")]
@@ -71,6 +71,10 @@ pub struct Restore {
     /// Socket of the Engine API [default: the one in DOCKER_HOST, else /run/docker.sock].
     #[arg(long, value_name = "SOCKET", requires = "from-backup")]
     api: Option<PathBuf>,
+}
+
+fn data_name(text: &str) -> Result<String, String> {
+    model::check_data_name(text).map(|()| text.to_owned())
 }
 
 fn volume_name(text: &str) -> Result<String, String> {

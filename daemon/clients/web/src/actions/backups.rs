@@ -285,7 +285,7 @@ async fn restore(context: &Context, client: &ApiClient, form: &Fields) -> Result
     let volume = form.required("volume")?;
     let replaces = form.act() == "replace";
     let name = if replaces { volume } else { form.required("name")? };
-    model::check_volume_name(name)
+    model::check_data_name(name)
         .map_err(Error::Invalid)
         .map_err(at("name"))?;
     let board = form.optional("board");

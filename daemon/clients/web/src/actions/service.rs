@@ -26,6 +26,8 @@ enum SpecChange {
     Environment(Vec<String>),
     /// Closes the ports that lead past the sign-in.
     ClosePorts,
+    /// Sets the paths that backups include, and those that they exclude.
+    BackupScope(Option<String>, Option<String>),
     /// Sets a label, or removes it.
     Label(&'static str, Option<String>),
 }
@@ -43,6 +45,10 @@ impl SpecChange {
                     variables.collect::<Result<_, _>>().map_err(at("value"))?,
                 ))
             }
+            "backup-scope" => Ok(Self::BackupScope(
+                form.optional("include"),
+                form.optional("exclude"),
+            )),
             "close-ports" => Ok(Self::ClosePorts),
             "route" => Ok(Self::Label(ROUTE_LABEL, form.optional("value"))),
             "sign-in" => Ok(Self::Label(
@@ -74,6 +80,11 @@ impl SpecChange {
             Self::Environment(variables) => {
                 let container = spec.task_template.container_spec.as_mut().ok_or_else(nothing)?;
                 container.env = Some(variables.clone()).filter(|all| !all.is_empty());
+            }
+            Self::BackupScope(included, excluded) => {
+                let container = spec.task_template.container_spec.as_mut().ok_or_else(nothing)?;
+                owner_settings::set_container_label(container, spec::INCLUDE_LABEL, included.as_ref());
+                owner_settings::set_container_label(container, spec::EXCLUDE_LABEL, excluded.as_ref());
             }
             Self::ClosePorts => {
                 let exposure = spec::PortExposure::of(spec);
@@ -107,6 +118,9 @@ impl SpecChange {
             Self::Rollback => format!("{name} is rolling back to its previous configuration."),
             Self::Environment(_) => {
                 format!("The variables of {name} are saved. It restarts if they have changed.")
+            }
+            Self::BackupScope(..) => {
+                format!("The paths count from the next backup on. {name} restarts if they have changed.")
             }
             Self::Label(ROUTE_LABEL, _) => format!("The address of {name} is saved."),
             Self::ClosePorts => format!("No port of {name} leads past its sign-in now."),

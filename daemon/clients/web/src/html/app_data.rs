@@ -29,9 +29,9 @@ pub(super) fn tab(view: &View<'_>, app: &App<'_>) -> Markup {
     let saved = VolumeBackups::matching(view, |one| {
         let is_of_app = one.values(SnapshotTag::App).any(|name| name == app.name);
         !one.twin
-            && one
-                .volume()
-                .is_some_and(|name| volumes.contains_key(name) || is_of_app && is_anonymous_name(name))
+            && one.volume().is_some_and(|name| {
+                volumes.contains_key(name) || is_of_app && (is_anonymous_name(name) || name.starts_with('/'))
+            })
     });
     html! { (section("volumes", "Files", list)) (section("restore", "Backups", restoring(view, app.name, &saved))) }
 }
@@ -66,6 +66,7 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
     };
     html! {
         @for note in &saved.notes { (note) }
+        (super::backups::unsaved(view, Some(app)))
         div.card {
             @if let Some(newest) = incomplete {
                 p {

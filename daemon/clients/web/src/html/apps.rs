@@ -144,6 +144,7 @@ fn card(view: &View<'_>, app: &App<'_>, status: Option<&AppStatus>, usages: &Usa
 fn marks(view: &View<'_>, status: &AppStatus) -> Markup {
     let backups = status
         .titled_volumes()
+        .filter(|(_, volume)| !volume.is_left_out)
         .map(|(_, volume)| volume.last_backup.as_ref().map(|backup| backup.time));
     let rehearsals = status.app.rehearsals.clone().unwrap_or_default();
     let proved = match (&rehearsals.failure, rehearsals.proved_at) {
@@ -158,16 +159,22 @@ fn marks(view: &View<'_>, status: &AppStatus) -> Markup {
     } else {
         Level::Warm
     };
+    let gap = if status.volumes.iter().any(|volume| volume.is_left_out) {
+        Level::Warm
+    } else {
+        Level::Quiet
+    };
     let mark = |level: Level, text: &str| html! { li class=(level.class()) { (text) } };
     html! {
         ul.marks {
             // A volume without a backup counts as the oldest.
             @match backups.min() {
-                None => {}
+                None => { @if !status.volumes.is_empty() { (mark(Level::Warm, "No backup")) } }
                 Some(None) => (mark(Level::Warm, "No backup")),
                 Some(Some(time)) => { (mark(age, &format!("Saved {}", ago(time, view.now)))) (mark(proved.0, proved.1)) }
             }
             @if !status.shrunk_volumes.is_empty() { (mark(Level::Warm, "Has lost files")) }
+            @if !status.unsaved.is_empty() { (mark(gap, "Some files not saved")) }
             @if status.survives() { (mark(Level::Well, "Survives a lost board")) } @else { (mark(Level::Quiet, "Stops with its board")) }
         }
     }

@@ -165,6 +165,21 @@ pub(super) fn time(view: &View<'_>, snapshot: &Snapshot) -> String {
         .map_or(snapshot.time.clone(), |time| view.time(time))
 }
 
+/// The files that backups leave out, of one app or of all.
+pub(super) fn unsaved(view: &View<'_>, app: Option<&str>) -> Markup {
+    let statuses = view.call(management::api::apps(None)).unwrap_or_default();
+    let shown = statuses
+        .iter()
+        .filter(|status| app.is_none_or(|app| status.app.name == app));
+    html! {
+        @for status in shown {
+            @if let Some(notice) = status.unsaved_notice() {
+                p.note { (notice) " " a href=(link(&["apps", &status.app.name, "settings"])) { "Choose what is backed up" } }
+            }
+        }
+    }
+}
+
 fn saved(view: &View<'_>) -> Markup {
     let all = match snapshots(view) {
         Ok(all) => all,
@@ -175,6 +190,7 @@ fn saved(view: &View<'_>) -> Markup {
         by_path.entry(&one.path).or_insert((one, 0)).1 += 1;
     }
     html! {
+        (unsaved(view, None))
         @if all.is_empty() { p.none { "Nothing yet." } } @else {
             ul.rows {
                 @for (newest, number) in by_path.into_values() {
@@ -255,7 +271,7 @@ fn restore(view: &View<'_>, name: &str, (place, snapshot): &(BackupPlace, Snapsh
             (target.form("replace-form", "fields", html! { (board) button.danger name="act" value="replace" { "Restore " (name) } }))
         }
     };
-    let copy = html! { (input("Name", "name").value(&format!("{name}-restored")).required()) (board) };
+    let copy = html! { (input("Name", "name").value(&format!("{}-restored", name.rsplit('/').next().unwrap_or(name))).required()) (board) };
     html! {
         (fold("replace", "Restore this backup …", replace))
         (fold("copy", "Restore it as a new volume …", target.fields("copy-form", copy, ("restore", "Restore"))))

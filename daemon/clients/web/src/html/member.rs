@@ -207,6 +207,7 @@ pub(super) fn settings(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> M
                 Object::Service(service) => {
                     (image(service.spec.image()))
                     (service_settings(view, service, target))
+                    @if view.is_admin() && !member.object.mounts().is_empty() { (fold(&id("scope"), "Choose what is backed up …", backup_scope(service, target))) }
                     // A stack's last service goes with the stack.
                     @if !app.is_stack() || app.members.len() > 1 { (remove("The service's containers stop now. Its volumes stay.")) }
                 }
@@ -259,4 +260,29 @@ fn service_settings(view: &View<'_>, service: &Service, target: Target<'_>) -> M
         }
         (target.line(&id("updates"), &select("When its tag has a newer image", "value", &UPDATES, label(UPDATE_LABEL)), ("updates", "Save")))
     }
+}
+
+fn backup_scope(service: &Service, target: Target<'_>) -> Markup {
+    let container = service.spec.task_template.container_spec.as_ref();
+    let labels = container.and_then(|container| container.labels.as_ref());
+    let paths = |label: &str| {
+        labels
+            .and_then(|labels| labels.get(label))
+            .map(|paths| paths.trim().replace('\n', ", "))
+            .unwrap_or_default()
+    };
+    let (included, excluded) = (paths(spec::INCLUDE_LABEL), paths(spec::EXCLUDE_LABEL));
+    let include = input("Folders of the board to include", "include")
+        .value(&included)
+        .example("/photos, /scans")
+        .hint("Their paths in the app. A restore of the app replaces their files too.");
+    let exclude = input("Paths to leave out", "exclude")
+        .value(&excluded)
+        .example("/data/cache/*")
+        .hint("A restore leaves these files as they are. They are lost with their disk.");
+    target.fields(
+        &format!("backup-scope-{}", service.id),
+        html! { (include) (exclude) },
+        ("backup-scope", "Apply"),
+    )
 }

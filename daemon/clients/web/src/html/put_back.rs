@@ -141,6 +141,7 @@ pub(super) fn folder(
         Target(to, &hidden).form(id, class, content)
     };
     let result = html! { div data-result data-own {} };
+    let is_volume = !name.starts_with('/');
     let row = |at: usize, entry: &Value| {
         let file = entry["Name"].as_str().unwrap_or_default();
         let below = [path, &[file]].concat();
@@ -152,7 +153,7 @@ pub(super) fn folder(
                 }
                 div.buttons {
                     @if entry["Kind"] == "file" { (form(backups::TO, (&format!("file-{at}"), "buttons"), &below, button("download", "Download"))) }
-                    (form(files::TO, (&format!("back-{at}"), "fields"), &below, html! { (button("put-back", "Put back")) (result) }))
+                    @if is_volume { (form(files::TO, (&format!("back-{at}"), "fields"), &below, html! { (button("put-back", "Put back")) (result) })) }
                 }
             }
         }
@@ -164,7 +165,7 @@ pub(super) fn folder(
             Ok(listing) => {
                 ul.tasks #files { @for (at, entry) in listing["Entries"].as_array().into_iter().flatten().enumerate() { (row(at, entry)) } }
                 @if let Some(more @ 1..) = listing["More"].as_u64() { p.quiet { "And " (more) " more. Put any of them back by its name, in the volume's files." } }
-                (form(files::TO, ("back-all", "fields"), path, html! { button name="act" value="put-back" { "Put back this whole folder" } (result) }))
+                @if is_volume { (form(files::TO, ("back-all", "fields"), path, html! { button name="act" value="put-back" { "Put back this whole folder" } (result) })) }
             }
             Err(note) => (note),
         }

@@ -175,7 +175,7 @@ pub async fn locate(
     {
         // The store may still list a volume that was just removed.
         ensure!(
-            volume::find(api_client, name).await?.is_none(),
+            !name.starts_with('/') && volume::find(api_client, name).await?.is_none(),
             "volume {name} already exists on {}: restore the backup under another name (--as NAME), or in \
              its place (--replace)",
             copy.board

@@ -60,7 +60,9 @@ pub async fn plan(
         }
         return Box::pin(repeat(api_client, spec)).await;
     }
-    let volumes: Vec<String> = app.volumes.iter().map(|volume| volume.name.clone()).collect();
+    // The old backups of a folder that is no longer included must not take the app back to their time.
+    let saved = app.volumes.iter().filter(|volume| !volume.is_left_out);
+    let volumes: Vec<String> = saved.map(|volume| volume.name.clone()).collect();
     let found = places::search(api_client, place, |listing| {
         moment::choose(listing, name, &volumes, snapshot)
     });
@@ -145,10 +147,11 @@ async fn assign(
         snapshots.extend(assigned);
     }
     ensure!(!snapshots.is_empty(), "{}", notices.join("\n"));
-    for volume in app.volumes.iter().filter(|volume| !volume.name.starts_with('/')) {
+    for volume in &app.volumes {
         let board = volume.boards.first().and_then(|board| Node::named(&nodes, board));
         match snapshots.iter_mut().find(|one| one.volume == volume.name) {
             Some(one) => one.node = board.map(|node| node.id.clone()).unwrap_or_default(),
+            None if volume.name.starts_with('/') && volume.last_backup.is_none() => {}
             None => notices.push(format!(
                 "The backup does not have {}, which stays as it is.",
                 volume.name

@@ -118,7 +118,11 @@ pub fn read_request(
     (snapshot, volume): (&str, &str),
     path: &str,
 ) -> Value {
-    let path = format!("/volumes/{volume}/_data/{}", path.trim_start_matches('/'));
+    let path = format!(
+        "{}/_data/{}",
+        model::snapshot_path(volume),
+        path.trim_start_matches('/')
+    );
     settings.request(
         action,
         json!({ "Snapshot": snapshot, "Path": path.trim_end_matches('/') }),

@@ -10,7 +10,11 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
         .view
         .apps()
         .filter_map(|app| unfinished_restore(cluster, app));
-    failed.chain(unfinished).chain(at_risk(cluster)).collect()
+    failed
+        .chain(unfinished)
+        .chain(at_risk(cluster))
+        .chain(super::backup_scope::conditions(cluster))
+        .collect()
 }
 
 fn unfinished_restore(cluster: &ClusterView, app: &App) -> Option<Condition> {

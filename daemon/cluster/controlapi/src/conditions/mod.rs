@@ -3,6 +3,7 @@
 mod alerts;
 mod apps;
 mod backup_age;
+mod backup_scope;
 mod backups;
 mod boards;
 mod certificates;

@@ -1,5 +1,6 @@
 //! The volumes and folders that an app's programs can't do without.
 
+use super::scope;
 use crate::draft::Draft;
 use crate::local_volumes::{self, Sharing};
 use crate::new_task;
@@ -16,15 +17,9 @@ pub(crate) struct AppData {
 }
 
 impl AppData {
-    /// The names of the volumes that backups save, sorted.
+    /// The names of the volumes and folders that backups save, sorted.
     pub(crate) fn saved_volumes(&self) -> Vec<String> {
-        let is_saved = |local: &&LocalData| {
-            !local.is_folder()
-                && local
-                    .copy
-                    .as_ref()
-                    .is_some_and(|copy| copy.contents != Contents::Device)
-        };
+        let is_saved = |local: &&LocalData| local.is_saved && local.copy.is_some();
         let local = self.local.iter().filter(is_saved).map(|local| &local.name);
         let used = self.replicated.iter().filter(|volume| !volume.is_new);
         let names: BTreeSet<&String> = local.chain(used.map(|volume| &volume.spec.name)).collect();
@@ -37,6 +32,8 @@ pub(crate) struct LocalData {
     pub name: String,
     /// The copy that the app uses; none until a task has created it.
     pub copy: Option<LocalCopy>,
+    /// False of a folder, or a volume with `device`, that no app includes.
+    pub is_saved: bool,
     pub last_backup: Option<VolumeBackup>,
     pub second_backup: Option<VolumeBackup>,
 }
@@ -77,7 +74,7 @@ pub(crate) fn other_users(draft: &Draft<'_>, app: &str, volume: &str) -> Vec<Str
     let services = draft.services();
     let users = services
         .iter()
-        .filter(|service| service.spec.task_template.mounts_volume(volume) && service.app() != app);
+        .filter(|service| service.app() != app && scope::mounts(draft, service, volume));
     let names: BTreeSet<&str> = users.map(|service| service.app()).collect();
     names.into_iter().map(str::to_owned).collect()
 }
@@ -98,7 +95,9 @@ pub(crate) fn of(draft: &Draft<'_>, members: &[Arc<Service>]) -> AppData {
             for mount in local_volumes::mounts(draft, task) {
                 let is_cache = service.standalone.is_none()
                     && local_volumes::sharing(draft, service, &mount) == Sharing::Unbound;
-                let is_only_read = mount.is_folder() && !mount.is_writable;
+                let is_only_read = mount.is_folder()
+                    && !mount.is_writable
+                    && !scope::choice(service).included.contains(&mount.name);
                 if !is_cache && !is_only_read && seen.insert(mount.name.clone()) {
                     data.local.extend(local(draft, (service, task), &mount));
                 }
@@ -120,17 +119,20 @@ fn local(
         let usable = || volume.copies.iter().find(|copy| !copy.is_superseded);
         own.or_else(|| volume.primary()).or_else(usable)
     });
+    let is_optional = mount.is_folder() || copy.is_some_and(|copy| copy.contents == Contents::Device);
+    let is_saved = !is_optional || scope::included(draft).contains(&mount.name);
     // The backup of another copy has another program's files.
     let is_primary = volume.and_then(|volume| volume.primary()) == copy;
     copy.is_none_or(|copy| copy.contents != Contents::Remote)
         .then(|| LocalData {
             name: mount.name.clone(),
             copy: copy.cloned(),
+            is_saved,
             last_backup: volume
                 .and_then(|volume| volume.last_backup.clone())
-                .filter(|_| is_primary),
+                .filter(|_| is_primary && is_saved),
             second_backup: volume
                 .and_then(|volume| volume.second_backup.clone())
-                .filter(|_| is_primary),
+                .filter(|_| is_primary && is_saved),
         })
 }

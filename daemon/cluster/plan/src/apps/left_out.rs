@@ -1,7 +1,7 @@
 //! What an app mounts, but a restore does not bring back.
 
-use super::anonymous;
 use super::data::AppData;
+use super::{anonymous, scope};
 use crate::draft::Draft;
 use crate::new_task;
 use management::App;
@@ -38,7 +38,40 @@ pub(super) fn phrases(draft: &Draft<'_>, app: &App, members: &[Arc<Service>], da
     let all = members
         .iter()
         .flat_map(|member| of_member(draft, app, member, data));
-    Vec::from_iter(all.map(|one| one.phrase).collect::<BTreeSet<_>>())
+    let all = all.map(|one| one.phrase).chain(excluded(draft, members, data));
+    Vec::from_iter(all.collect::<BTreeSet<_>>())
+}
+
+/// The phrases for the files that an app writes and no backup has, sorted. Caches and the volumes of each board are saved, though a restore
+/// of the app leaves them alone.
+pub(crate) fn unsaved(draft: &Draft<'_>, members: &[Arc<Service>], data: &AppData) -> Vec<String> {
+    let mut all = BTreeSet::from_iter(excluded(draft, members, data));
+    for member in members {
+        let sample = new_task::sample(draft, member);
+        let written = anonymous::mounts(member).filter(|mount| mount.read_only != Some(true));
+        let outside = written.filter_map(|mount| of_mount(draft, (member.as_ref(), &sample), mount, data));
+        all.extend(outside.filter(|one| one.is_needed).map(|one| one.phrase));
+    }
+    Vec::from_iter(all)
+}
+
+/// The phrases for the excluded paths of saved volumes and folders.
+fn excluded(draft: &Draft<'_>, members: &[Arc<Service>], data: &AppData) -> Vec<String> {
+    let wanted = members.iter().flat_map(|member| scope::choice(member).excluded);
+    let applied = wanted.filter(|(name, pattern)| {
+        data.local
+            .iter()
+            .all(|local| local.is_saved || local.name != *name)
+            && scope::excluded(draft, name)
+                .patterns()
+                .any(|agreed| agreed == pattern)
+    });
+    applied
+        .map(|(name, pattern)| match pattern.as_str() {
+            "*" => format!("all files in {name} (excluded)"),
+            _ => format!("{pattern} in {name} (excluded)"),
+        })
+        .collect()
 }
 
 /// What one member mounts beside its app's saved data.
@@ -80,7 +113,18 @@ fn of_mount(
 ) -> Option<LeftOut> {
     let tracked = spec::data_mount(task, mount).map(|data| data.name);
     if mount.kind.as_deref() != Some("volume") {
-        return tracked.map(|path| LeftOut::needed(format!("the folder {path}")));
+        let path = tracked?;
+        if data
+            .local
+            .iter()
+            .any(|local| local.is_saved && local.name == path)
+        {
+            return None;
+        }
+        return Some(match scope::choice(member).included.contains(&path) {
+            true => LeftOut::dispensable(format!("the folder {path} (one for each board)")),
+            false => LeftOut::needed(format!("the folder {path}")),
+        });
     }
     let source = mount.source.as_deref().filter(|source| !source.is_empty());
     let name = tracked.as_deref().or(source);
@@ -108,6 +152,7 @@ fn of_mount(
         .map(|copy| copy.contents)
         .or(options.map(Contents::of_options))
     {
+        Some(Contents::Device) if own.is_some() && scope::included(draft).contains(title) => None,
         Some(Contents::Device) => Some(LeftOut::needed(format!("the volume {title} (on a device)"))),
         Some(Contents::Remote) => Some(LeftOut::needed(format!("the volume {title} (on a server)"))),
         _ if own.is_some() || mount.is_anonymous() => None,

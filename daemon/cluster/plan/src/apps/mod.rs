@@ -8,6 +8,7 @@ pub(crate) mod images;
 pub(crate) mod left_out;
 pub(crate) mod moment;
 pub(crate) mod outcomes;
+pub(crate) mod scope;
 mod status;
 
 pub use entrances::entrances;

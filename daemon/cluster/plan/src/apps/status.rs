@@ -113,6 +113,7 @@ pub(crate) fn status(
     AppStatus {
         anonymous_volumes: super::anonymous::statuses(draft, &app, members),
         left_out: super::left_out::phrases(draft, &app, members, &data),
+        unsaved: super::left_out::unsaved(draft, members, &data),
         app,
         update: crate::operations::update_of_app(draft, name),
         services: services.iter().map(|service| service.id.clone()).collect(),
@@ -148,6 +149,7 @@ fn volumes(draft: &Draft<'_>, data: &AppData) -> Vec<AppVolume> {
         name: local.name.clone(),
         boards: local.copy.iter().map(|copy| copy.board.clone()).collect(),
         is_replicated: false,
+        is_left_out: !local.is_saved,
         is_lost: local.lost_copy(draft).is_some(),
         last_backup: local.last_backup.clone(),
         second_backup: local.second_backup.clone(),
@@ -158,6 +160,7 @@ fn volumes(draft: &Draft<'_>, data: &AppData) -> Vec<AppVolume> {
             .map(|node| draft.node_name(node))
             .collect(),
         is_replicated: true,
+        is_left_out: false,
         is_lost: volume.epoch > 0 && complete_copies(volume).all(|node| is_gone(draft, node)),
         last_backup: volume.last_backup.clone(),
         second_backup: volume.second_backup.clone(),

@@ -50,6 +50,9 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
             for (task, mount) in &evidence.uses {
                 record(draft, volume, task, mount);
             }
+            if volume.is_folder() {
+                choose_saved_copy(volume, &evidence.uses);
+            }
         });
         let folder = draft.local_volume(&name).filter(|volume| volume.is_folder());
         let idle = folder.filter(|folder| evidence.uses.is_empty() && !users::has_service(draft, folder));
@@ -60,6 +63,21 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         draft.edit_local_volume(name, |_, folder| folder.copies.clear());
     }
     copies::wake_for_arrivals(draft);
+}
+
+/// Of several boards' folders at one path, backups record the one that an app includes.
+fn choose_saved_copy(folder: &mut LocalVolume, uses: &[(Arc<Task>, DataMount)]) {
+    let including = uses.iter().filter(|(task, _)| {
+        task.is_wanted()
+            && spec::BackupChoice::checked(&task.spec)
+                .included
+                .contains(&folder.name)
+    });
+    let mut boards: Vec<NodeId> = including.filter_map(|(task, _)| task.node_id.clone()).collect();
+    boards.retain(|node| folder.copy_on(node).is_some_and(model::LocalCopy::has_data));
+    if !boards.is_empty() && folder.chosen.as_ref().is_none_or(|node| !boards.contains(node)) {
+        folder.chosen = boards.into_iter().next();
+    }
 }
 
 /// Notes the volumes of a task that was just placed, so that the next task of the same plan follows it.

@@ -7,9 +7,9 @@ use crate::{new_task, shared_networks};
 use model::{NodeId, Task, TaskState};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// True if the task mounts one of these volumes.
+/// True if the task mounts one of these volumes, or any part of one of these folders.
 pub(super) fn mounts_any(task: &Task, volumes: &[String]) -> bool {
-    spec::data_mounts(task).any(|mount| volumes.contains(&mount.name))
+    spec::data_mounts(task).any(|mount| volumes.iter().any(|name| model::data_overlaps(name, &mount.name)))
         || volumes.iter().any(|name| task.spec.mounts_volume(name))
 }
 

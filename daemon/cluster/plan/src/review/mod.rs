@@ -3,7 +3,7 @@
 //! ```text
 //! data       other data, abandoned data, second writers      existing_data: what the app had, also if it was removed
 //! images     a new image on old data
-//! secrets    a new password on old data
+//! secrets    a new password on old data                      backup_scope: data that leaves the backups
 //! exposure   more people, or less proof
 //! access     more of the board, or of the cluster's secrets   board_access: what a spec asks for; mark: what boards enforce
 //! closed     what an update must not reopen when it goes back
@@ -11,6 +11,7 @@
 //! `controlapi` applies it to the transactions of requests, and the planner to updates of images.
 
 mod access;
+mod backup_scope;
 mod board_access;
 pub(crate) mod closed;
 mod data;
@@ -172,6 +173,7 @@ impl<'a> Proposal<'a> {
         review.consequences.extend(exposed);
         for one in &written {
             access::add(self, one, &mut review);
+            review.consequences.extend(backup_scope::consequences(self, one));
         }
         review
     }

@@ -67,7 +67,7 @@ impl Content {
 /// The entry of the live folder that a path replaces. The entries at the top are the caller's, who may rewrite them.
 pub(super) fn counterpart(live: Option<&Root>, path: &Path) -> Option<Target> {
     path.iter().nth(1)?;
-    Target::of(live?, path).ok()
+    Target::of(live?, path.strip_prefix("_data").ok()?).ok()
 }
 
 /// Opens a regular file without changing its time of access. Its type is checked first: opening a device or a pipe has effects.

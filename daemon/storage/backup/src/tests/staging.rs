@@ -26,7 +26,7 @@ impl Case {
             folder: board.path("staged"),
             alone: true,
             reuse: Reuse {
-                live: Some(board.path("db")),
+                live: Some(board.path("db/_data")),
                 scratch: board.path("scratch"),
             },
         };

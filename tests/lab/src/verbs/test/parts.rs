@@ -249,7 +249,7 @@ pub const SECOND_TIER: [&Part; 37] = [
     },
     &Part {
         name: "e2e-restores",
-        covers: "Restores with a power cut at each step, anonymous volumes, folders that are put back, an emptied volume, the loss of the board with the backups",
+        covers: "Restores with a power cut at each step, anonymous volumes, folders that are put back, boards' folders, an emptied volume, the loss of the board with the backups",
         minutes: 4,
         needs: &[&BUILD],
         paths: &[&[
@@ -263,9 +263,10 @@ pub const SECOND_TIER: [&Part; 37] = [
             "tests/e2e/tests/backup_warnings",
             "tests/e2e/tests/put_back",
             "tests/e2e/tests/restores",
+            "tests/e2e/tests/saved_folders",
         ]],
         work: Work::Clusters(
-            "package(bramble-e2e) and test(/^(backup_disk|backup_warnings|put_back|restores)::/)",
+            "package(bramble-e2e) and test(/^(backup_disk|backup_warnings|put_back|restores|saved_folders)::/)",
         ),
     },
     &Part {

@@ -79,7 +79,9 @@ pub(super) fn groups(draft: &Draft<'_>, spec: &Backup) -> Vec<Vec<SavedApp>> {
     for group in &mut groups {
         let is_partial = group.iter().any(|app| {
             wanted(spec, app).any(|name| {
-                is_out_of_reach(draft, name) || unfinished_restores::app_of(draft, name).is_some()
+                is_out_of_reach(draft, name)
+                    || super::scope::obstacle(draft, name).is_some()
+                    || unfinished_restores::app_of(draft, name).is_some()
             })
         });
         group.iter_mut().for_each(|app| app.is_partial = is_partial);

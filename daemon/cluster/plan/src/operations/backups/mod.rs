@@ -17,6 +17,7 @@ pub(super) mod data_disk;
 mod losses;
 pub(super) mod records;
 pub(super) mod schedule;
+mod scope;
 pub(super) mod steps;
 mod unsaved;
 
@@ -92,7 +93,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Backup) -> Result<String, String> 
     }
     spec.volumes
         .iter()
-        .try_for_each(|name| model::check_volume_name(name))?;
+        .try_for_each(|name| model::check_data_name(name))?;
     let title = match (spec.volumes.is_empty(), spec.nightly) {
         (true, true) => "scheduled backup".to_owned(),
         (true, false) => "backup".to_owned(),
@@ -163,6 +164,7 @@ pub(super) fn next(
             return Ok(next);
         }
         unsaved::report(draft, operation, spec);
+        scope::note_unsaved(draft, operation, spec);
         if spec.volumes.is_empty() {
             return Ok(on_leader(Phase::SavingCluster, BackupStep::SaveCluster));
         }
@@ -323,9 +325,12 @@ fn home(draft: &Draft<'_>, name: &str) -> Option<NodeId> {
 /// The volumes that the backup is meant to have, and has not attempted.
 fn unattempted(draft: &Draft<'_>, spec: &Backup, status: &BackupStatus) -> Vec<String> {
     let has_files = |copy: &LocalCopy| matches!(copy.contents, Contents::Files | Contents::Missing);
-    let local = draft
-        .local_volumes()
-        .filter(|volume| is_saved(volume) && volume.primary().is_some_and(has_files));
+    let included = crate::apps::scope::included(draft);
+    let local = draft.local_volumes().filter(|volume| {
+        volume
+            .primary()
+            .is_some_and(|copy| is_saved(volume) && has_files(copy) || included.contains(&volume.name))
+    });
     let replicated = draft
         .volumes()
         .map(|volume| &volume.spec.name)

@@ -73,6 +73,7 @@ pub(in crate::operations) fn needed_boards(draft: &Draft<'_>, spec: &Backup) -> 
         .filter(|node| {
             volumes_saved_by(node, draft.local_volumes(), draft.volumes())
                 .iter()
+                .chain(&super::scope::on_board(draft, node).folders)
                 .any(is_wanted)
                 || spec.volumes.is_empty() && unsaved::has_data(draft, node)
         })
@@ -198,8 +199,9 @@ fn share(
     node: &NodeId,
     apps: Vec<SavedApp>,
 ) -> Save {
+    let scope = super::scope::on_board(draft, node);
     let twins = draft.local_volumes().filter(|volume| {
-        is_saved(volume)
+        (is_saved(volume) || scope.folders.contains(&volume.name))
             && volume.copy_on(node).is_some()
             && volume.primary().is_some_and(|primary| primary.node != *node)
     });
@@ -210,6 +212,7 @@ fn share(
         apps,
         done: status.done.get(node).cloned().unwrap_or_default(),
         may_be_empty: false,
+        scope,
     }
 }
 

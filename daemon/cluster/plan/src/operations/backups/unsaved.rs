@@ -74,6 +74,10 @@ fn report_untrusted(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup)
 
 /// The reason why no board has attempted a volume, and whether that fails a backup of everything.
 fn why_unsaved(draft: &Draft<'_>, name: &str) -> (String, bool) {
+    if let Some(reason) = super::scope::obstacle(draft, name) {
+        return (format!("{name} was not saved: {reason}"), true);
+    }
+    let is_included = crate::apps::scope::included(draft).contains(name);
     let is_replicated = draft.volume_named(name).is_some();
     let copies = draft
         .local_volume(name)
@@ -90,7 +94,14 @@ fn why_unsaved(draft: &Draft<'_>, name: &str) -> (String, bool) {
             format!("{name} was not saved: no board can open it (docker volume inspect {name})"),
             false,
         ),
-        _ if has(Contents::Device) || has(Contents::Remote) => (
+        _ if name.starts_with('/') && !is_included => (
+            format!(
+                "no app includes the folder {name}: see the label {}",
+                spec::INCLUDE_LABEL
+            ),
+            false,
+        ),
+        _ if has(Contents::Device) && !is_included || has(Contents::Remote) => (
             format!(
                 "volume {name} stores its files externally (docker volume inspect {name}), so backups skip it"
             ),
@@ -115,6 +126,10 @@ fn why_unsaved(draft: &Draft<'_>, name: &str) -> (String, bool) {
             ),
             true,
         ),
+        Some(node) if is_included => match draft.node(&node).filter(|node| !is_trusted(draft, node)) {
+            Some(node) => (format!("not saved: {name}. {}", node.backup_refusal()), false),
+            None => (format!("{}: {name} was not saved", draft.node_name(&node)), true),
+        },
         _ => (why_unknown(draft, name), false),
     }
 }

@@ -27,6 +27,8 @@ pub(super) struct Chooser<'a> {
     apps: BTreeMap<String, Vec<String>>,
     /// The app of each service and container.
     users: BTreeMap<String, String>,
+    /// The folders that backups save.
+    included: BTreeSet<String>,
 }
 
 impl<'a> Chooser<'a> {
@@ -48,6 +50,7 @@ impl<'a> Chooser<'a> {
             unmatched: BTreeSet::new(),
             apps: BTreeMap::new(),
             users: users.collect(),
+            included: crate::apps::scope::included(draft),
         };
         for group in all_groups(draft) {
             let apps: Vec<String> = group.iter().map(|app| app.name.clone()).collect();
@@ -109,9 +112,16 @@ impl<'a> Chooser<'a> {
 
     pub fn add_copy(&self, recovery: &mut Recovery, volume: &LocalVolume, copy: &LocalCopy) {
         let (name, board) = (&volume.name, &copy.board);
-        if volume.is_folder() || copy.contents == Contents::Device {
+        let has_survived = self.input.is_same_card && copy.node == self.input.me;
+        let is_saved = self.included.contains(name)
+            && self
+                .listing
+                .snapshots
+                .iter()
+                .any(|one| one.volume() == Some(name));
+        if (volume.is_folder() || copy.contents == Contents::Device) && (has_survived || !is_saved) {
             let is_in_use = copy.users.iter().any(|user| self.app_of(user).is_some());
-            if is_in_use && !(self.input.is_same_card && copy.node == self.input.me) {
+            if is_in_use && !has_survived {
                 recovery.missing.push(format!("{} of {board}, as backups don't have it: docker service ps shows how its services continue", volume.title()));
             }
             return;

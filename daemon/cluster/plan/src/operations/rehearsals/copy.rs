@@ -224,13 +224,14 @@ impl Copier<'_> {
             .collect()
     }
 
-    /// A volume becomes its restored copy, or else a new one. Folders of the board are left out.
+    /// A volume becomes its restored copy, or else a new one. A folder of the board becomes a volume with its backup, or is left out.
     fn mount(&self, member: &Service, mount: &Mount) -> Option<Mount> {
-        match mount.kind.as_deref()? {
+        let is_folder = match mount.kind.as_deref().unwrap_or_default() {
             "tmpfs" | "image" => return Some(confinement::temporary_mount(mount)),
-            "volume" => {}
+            "volume" => false,
+            "bind" | "" => true,
             _ => return None,
-        }
+        };
         let name = spec::data_mount(&new_task::sample(self.draft, member), mount)
             .map(|data| data.name)
             .or(mount.source.clone());
@@ -243,9 +244,12 @@ impl Copier<'_> {
                     .find(|(target, _)| is_at(mount, target))
                     .map(|(_, index)| index)
             });
+        if is_folder && index.is_none() {
+            return None;
+        }
         let options = mount.volume_options.as_ref().filter(|_| index.is_some());
         Some(Mount {
-            kind: mount.kind.clone(),
+            kind: Some("volume".to_owned()),
             source: index.map(|index| super::volume_name(self.operation, index)),
             target: mount.target.clone(),
             read_only: mount.read_only.filter(|_| index.is_some()),

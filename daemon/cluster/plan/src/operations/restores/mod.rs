@@ -12,6 +12,25 @@ use super::Failure;
 use crate::draft::Draft;
 use management::{Action, BackupOutput, BackupStep, FailureKind, Operation, Restore, Step};
 
+/// Checks the names of a restore. A folder of a board is only replaced by its own backup, and only boards of this release can do that.
+fn check_names(draft: &Draft<'_>, source: &str, target: &str) -> Result<(), String> {
+    [source, target]
+        .into_iter()
+        .try_for_each(model::check_data_name)?;
+    if target.starts_with('/') && source != target {
+        return Err(format!(
+            "the folder {target} can only get its own backup: restore {source} as a volume"
+        ));
+    }
+    let is_optional = draft
+        .local_volume(target)
+        .is_some_and(|volume| crate::apps::scope::is_optional(volume));
+    match source.starts_with('/') || is_optional {
+        true => super::check_release(draft),
+        false => Ok(()),
+    }
+}
+
 /// The volumes that a step restores.
 fn restored_by(step: &Step) -> &[Restore] {
     match &step.action {

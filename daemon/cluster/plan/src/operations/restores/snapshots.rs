@@ -11,8 +11,7 @@ pub(super) fn offered(draft: &Draft<'_>, spec: &RestoreApp) -> Result<Vec<AppSna
     if !spec.snapshots.is_empty() {
         for one in &spec.snapshots {
             backups::check_snapshot_id(&one.snapshot)?;
-            model::check_volume_name(&one.volume)?;
-            one.source.as_deref().map_or(Ok(()), model::check_volume_name)?;
+            super::check_names(draft, one.source.as_ref().unwrap_or(&one.volume), &one.volume)?;
         }
         let named: BTreeSet<&String> = spec.snapshots.iter().map(|one| &one.volume).collect();
         let is_locked = named == spec.volumes.iter().collect::<BTreeSet<_>>();

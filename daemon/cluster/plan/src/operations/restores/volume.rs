@@ -15,7 +15,7 @@ use model::{Contents, LocalCopy};
 /// Returns the title.
 pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String> {
     backups::check_set_up(draft, spec.place)?;
-    model::check_volume_name(&spec.source)?;
+    super::check_names(draft, &spec.source, &spec.volume)?;
     backups::check_snapshot_id(&spec.snapshot)?;
     let node = present(draft, &spec.node)?;
     if !backups::is_trusted(draft, node) {

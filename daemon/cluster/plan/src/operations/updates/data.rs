@@ -1,5 +1,6 @@
 //! The data that a new image could damage, and that therefore needs a backup before an update.
 
+use crate::apps::scope;
 use crate::draft::Draft;
 use crate::new_task;
 use crate::operations::backups;
@@ -15,7 +16,7 @@ const MIN_SLOTS: u64 = 64;
 pub(super) type Copies = BTreeSet<(String, NodeId)>;
 
 enum Data {
-    /// A volume that backups can save.
+    /// A volume or an included folder, which backups can save.
     Volume(String),
     /// Other files that outlive the task, as a phrase.
     Unsaved(String),
@@ -157,9 +158,9 @@ fn boards_with_files(draft: &Draft<'_>, service: &Service, name: &str) -> Vec<No
         own.extend(volume.primary());
     }
     own.retain(|copy| {
-        copy.contents == Contents::Files
+        matches!(copy.contents, Contents::Files | Contents::Device)
             && draft.node(&copy.node).is_some()
-            && was_created(draft, name, &copy.node)
+            && (volume.is_folder() || was_created(draft, name, &copy.node))
     });
     own.iter().map(|copy| copy.node.clone()).collect()
 }
@@ -211,6 +212,15 @@ fn data(draft: &Draft<'_>, task: &Task, mount: &Mount) -> Option<Data> {
         .filter(|_| mount.read_only != Some(true))?;
     let is_volume = mount.kind.as_deref() == Some("volume") && !mount.is_anonymous();
     let name = spec::data_mount(task, mount).map(|data| data.name);
+    let is_included = |name: &&String| {
+        draft
+            .local_volume(name)
+            .is_some_and(|volume| scope::is_optional(volume))
+            && scope::included(draft).contains(*name)
+    };
+    if let Some(name) = name.as_ref().filter(is_included) {
+        return Some(Data::Volume(name.clone()));
+    }
     if !is_volume {
         return name.map(|path| Data::Unsaved(format!("the folder {path}")));
     }

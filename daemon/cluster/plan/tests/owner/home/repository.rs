@@ -137,6 +137,7 @@ impl Home {
             let names = VOLUMES
                 .map(str::to_owned)
                 .into_iter()
+                .chain(share.scope.folders.iter().cloned())
                 .filter(|name| !share.done.contains(name));
             for name in names.filter(|name| share.volumes.is_empty() || share.volumes.contains(name)) {
                 let Some(id) = self.save(node, &name, step) else {
@@ -148,7 +149,7 @@ impl Home {
                 }
                 self.listing.push(model::Snapshot {
                     id: id.clone(),
-                    path: format!("{VOLUMES_PATH}{name}"),
+                    path: model::snapshot_path(&name),
                     host: self
                         .simulated
                         .view
@@ -208,7 +209,7 @@ impl Home {
             .rows
             .get(&(node.clone(), name.to_owned()))
             .copied()
-            .or(is_open.then_some(0))?;
+            .or((is_open || name.starts_with('/')).then_some(0))?;
         self.snapshots.push(Snapshot {
             records,
             is_migrated: self.migrated.contains(name),

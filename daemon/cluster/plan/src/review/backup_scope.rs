@@ -1,0 +1,60 @@
+//! Changes of what backups save. Only an administrator takes existing data out of them, or lets them read and replace a board's folder.
+
+use super::{Proposal, Written};
+use crate::apps::scope::choice;
+use management::{Consequence, ConsequenceKind, Verdict};
+use model::AccessRole;
+use spec::{BackupChoice, EXCLUDE_LABEL, INCLUDE_LABEL};
+use state::View;
+
+fn of_app(view: &View, app: &str) -> BackupChoice {
+    let mut all = BackupChoice::default();
+    for one in view.members_of(app).map(choice) {
+        all.included.extend(one.included);
+        all.excluded.extend(one.excluded);
+    }
+    all
+}
+
+pub(super) fn consequences(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Consequence> {
+    let (old, new) = (one.old.map(choice).unwrap_or_default(), choice(one.new));
+    if old == new {
+        return Vec::new();
+    }
+    let (before, after) = (
+        of_app(change.before, change.app),
+        of_app(change.after, change.app),
+    );
+    let is_admin = change.origin.role == AccessRole::Admin;
+    let exists = |name: &str| {
+        change.before.local_volume(name).is_some()
+            || change.before.volumes().any(|volume| volume.spec.name == name)
+    };
+    let mut found = Vec::new();
+    for name in old.included.difference(&after.included) {
+        found.push((name, format!("backups no longer save {name} ({INCLUDE_LABEL})")));
+    }
+    for (name, pattern) in new
+        .excluded
+        .difference(&before.excluded)
+        .filter(|(name, _)| exists(name))
+    {
+        found.push((
+            name,
+            format!("backups leave out {pattern} in {name} from now on ({EXCLUDE_LABEL})"),
+        ));
+    }
+    for name in new.included.difference(&before.included).filter(|_| !is_admin) {
+        found.push((
+            name,
+            format!("backups save {name}, and restores replace its files ({INCLUDE_LABEL})"),
+        ));
+    }
+    let (verdict, end) = match is_admin {
+        true => (Verdict::Caution, ""),
+        false => (Verdict::Refusal, ": this change needs the role admin"),
+    };
+    let all = found.into_iter();
+    all.map(|(name, text)| one.consequence(ConsequenceKind::BackupScope, verdict, name, text + end))
+        .collect()
+}

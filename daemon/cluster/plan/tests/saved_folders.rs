@@ -1,0 +1,60 @@
+//! A folder of a board is part of its app's moment if a label includes it, and is named if none does.
+
+use crate::owner::home::{Home, rehearsal};
+use crate::rehearsals::{copy_of, edit};
+use crate::simulated::spec;
+use ::spec::{EXCLUDE_LABEL, INCLUDE_LABEL};
+use management::*;
+
+const FOLDER: &str = "/srv/mail";
+
+/// An app whose `shop_web` writes to a folder too.
+fn home_with(label: &str, paths: &str) -> Home {
+    let mut home = Home::new(1, Some(2));
+    edit(&mut home, "shop_web", |container| {
+        container.labels = Some([(label.to_owned(), paths.to_owned())].into());
+    });
+    spec::change(&mut home.simulated, "shop_web", &["mount=/srv/mail"]);
+    home.until("the folder", |home| {
+        home.simulated.view.local_volume(FOLDER).is_some()
+    });
+    home.until_running();
+    home
+}
+
+#[test]
+fn unsaved_data_is_named_and_an_exclusion_needs_all_its_apps() {
+    let home = &mut home_with(EXCLUDE_LABEL, "/mnt/photos/thumbs");
+    let id = home.start(&OperationSpec::Backup(Backup::default())).unwrap();
+    home.follow(&id).unwrap();
+    let notes = home.operation(&id).status.notes.join("\n");
+    assert!(
+        notes.contains("the folder /srv/mail, thumbs in photos (excluded)"),
+        "{notes}"
+    );
+    spec::create(&mut home.simulated, "viewer", &["ro=photos"]);
+    assert_eq!(home.status().unsaved, ["the folder /srv/mail"]);
+}
+
+#[test]
+fn an_included_folder_is_restored_and_rehearsed_with_its_app() {
+    let home = &mut home_with(INCLUDE_LABEL, "/mnt/srv/mail");
+    home.back_up();
+    assert!(home.status().left_out.is_empty());
+    home.carry_out(&home.last_restore().unwrap()).unwrap();
+    home.until_running();
+    assert_eq!(home.restored.len(), 3);
+    let id = home.start(&rehearsal()).unwrap();
+    let copy = copy_of(home, &id, 2);
+    assert_eq!(copy.volumes().filter(|name| is_of_rehearsal(name)).count(), 2);
+}
+
+#[test]
+fn an_included_folder_comes_back_after_a_fire() {
+    let home = &mut home_with(INCLUDE_LABEL, "/mnt/srv/mail");
+    home.back_up_all();
+    let id = home.burn_down(["board-1", "board-2"]);
+    home.follow(&id).unwrap();
+    home.until_running();
+    assert_eq!(home.restored.len(), 3);
+}

@@ -1,0 +1,86 @@
+//! Applies the owner's choice to a group of volumes before it is saved: mounts the included folders, and notes the excluded paths.
+
+use crate::lines::Lines;
+use fsutil::threads::run_blocking;
+use management::BackupScope;
+use management::backup_groups::Member;
+use model::Exclusions;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use volumes::{FolderView, KEPT_IN_PLACE, Volumes, note_exclusions};
+
+/// The board's volumes and included folders, each with the folder that has its `_data`. Blocks.
+pub(super) fn candidates(volumes: &Volumes, scope: &BackupScope) -> Vec<(String, PathBuf)> {
+    let mut all = volumes.with_files();
+    all.extend(
+        scope
+            .folders
+            .iter()
+            .map(|name| (name.clone(), volumes.folder_view(name))),
+    );
+    all
+}
+
+/// A group that is ready to be read, for as long as this value lives.
+#[derive(Default)]
+pub(super) struct Prepared {
+    views: Vec<FolderView>,
+    excluded: BTreeMap<String, Exclusions>,
+    refusals: Vec<(String, String)>,
+}
+
+impl Prepared {
+    /// Reports the folders that can't be saved. The job does not find those, so it marks the group's other snapshots as incomplete.
+    pub async fn new(
+        volumes: &Volumes,
+        scope: &BackupScope,
+        group: &[Member],
+        lines: &Lines,
+    ) -> Result<Self, String> {
+        let (volumes, scope) = (volumes.clone(), scope.clone());
+        let members = Vec::from_iter(
+            group
+                .iter()
+                .map(|member| (member.name.clone(), member.folder.clone())),
+        );
+        let preparing = run_blocking(move || {
+            let mut prepared = Self::default();
+            for (name, folder) in members {
+                prepared.add(&volumes, &scope, name, &folder);
+            }
+            prepared
+        });
+        let prepared = preparing.await.map_err(|error| error.to_string())?;
+        for (name, error) in &prepared.refusals {
+            lines.send(&json!({ "id": name, "error": error })).await?;
+        }
+        Ok(prepared)
+    }
+
+    fn add(&mut self, volumes: &Volumes, scope: &BackupScope, name: String, folder: &Path) {
+        let mut excluded = scope.excluded.get(&name).cloned().unwrap_or_default();
+        let is_folder = scope.folders.contains(&name);
+        if is_folder {
+            match volumes.open_folder(&name, &excluded) {
+                Ok(view) => self.views.push(view),
+                Err(error) => return self.refusals.push((name, error.to_string())),
+            }
+        }
+        if let Err(error) = note_exclusions(folder, &excluded) {
+            tracing::warn!(%error, volume = name, "noting the excluded paths failed, saving all files");
+            excluded = Exclusions::default();
+        }
+        let mut patterns: Vec<&str> = excluded.patterns().collect();
+        if is_folder {
+            patterns.extend(KEPT_IN_PLACE);
+        }
+        self.excluded
+            .insert(name, Exclusions::from_iter(patterns).below("_data"));
+    }
+
+    /// The paths that the job leaves out of a member's folder.
+    pub fn excluded(&self, name: &str) -> Exclusions {
+        self.excluded.get(name).cloned().unwrap_or_default()
+    }
+}

@@ -1,0 +1,113 @@
+//! Puts sealed files into a folder of the board. The folder itself stays, as it may be a mount point or an export, so its entries are moved.
+//!
+//! ```text
+//!  today's entries → SEALED/leaving ── renamed to SEALED/left ── the entries of SEALED/_data → the folder
+//! ```
+//! After a power cut, those names tell how far the swap has come. The restore's journal keeps containers away meanwhile.
+
+use super::excluded::copy_access;
+use super::sync;
+use std::fs;
+use std::io::Result;
+use std::path::Path;
+
+/// The name of the folder in which restores of a board's folder stage their files.
+pub(super) const STAGING_HOME: &str = ".bramble-restore";
+/// The entries of a board's folder that are neither saved nor replaced.
+pub const KEPT_IN_PLACE: [&str; 2] = [STAGING_HOME, "lost+found"];
+const LEAVING: &str = "leaving";
+const LEFT: &str = "left";
+
+/// True once the folder may have been changed.
+pub(super) fn has_begun(sealed: &Path) -> bool {
+    [LEAVING, LEFT].iter().any(|name| sealed.join(name).exists())
+}
+
+/// Begins or continues the swap.
+pub(super) fn swap(sealed: &Path, folder: &Path) -> Result<()> {
+    let [leaving, left, restored] = [LEAVING, LEFT, "_data"].map(|name| sealed.join(name));
+    if !left.try_exists()? {
+        fs::create_dir_all(&leaving)?;
+        sync(sealed)?;
+        move_entries(folder, &leaving)?;
+        fs::rename(&leaving, &left)?;
+        sync(sealed)?;
+    }
+    copy_access(&restored.symlink_metadata()?, folder)?;
+    move_entries(&restored, folder)
+}
+
+fn move_entries(from: &Path, to: &Path) -> Result<()> {
+    // Listed first: some file systems skip entries if others are removed meanwhile.
+    let names = fs::read_dir(from)?.map(|entry| entry.map(|entry| entry.file_name()));
+    for name in names.collect::<Result<Vec<_>>>()? {
+        if KEPT_IN_PLACE.iter().all(|kept| name != *kept) {
+            fs::rename(from.join(&name), to.join(&name))?;
+        }
+    }
+    sync(to).and_then(|()| sync(from))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Volumes, folder_names, note_exclusions};
+    use model::{Exclusions, OperationId};
+    use std::collections::BTreeSet;
+
+    fn fill(folder: &Path, files: &str) {
+        for file in files.split(' ').map(|file| folder.join(file)) {
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, "").unwrap();
+        }
+    }
+
+    fn names(folder: &Path) -> String {
+        Vec::from_iter(folder_names(folder).collect::<BTreeSet<_>>()).join(" ")
+    }
+
+    #[test]
+    fn an_interrupted_swap_continues() {
+        for files in [
+            "live/x sealed/leaving/y sealed/_data/a sealed/_data/b",
+            "live/a sealed/left/x sealed/_data/b",
+        ] {
+            let dir = tempfile::tempdir().unwrap();
+            fill(dir.path(), files);
+            let [sealed, live] = ["sealed", "live"].map(|name| dir.path().join(name));
+            assert!(has_begun(&sealed));
+            swap(&sealed, &live).unwrap();
+            assert_eq!(names(&live), "a b");
+        }
+    }
+
+    #[test]
+    fn a_folder_changes_only_at_the_commit_and_keeps_its_excluded_files() {
+        for (committed, expected) in [(true, "ann saved"), (false, "ann newer")] {
+            let dir = tempfile::tempdir().unwrap();
+            let open = || Volumes::open(&dir.path().join("state"), Default::default());
+            let (volumes, live) = (open(), dir.path().join("photos"));
+            let (id, name) = (OperationId::from("a".repeat(25)), live.display().to_string());
+            fill(&live, "newer ann/cache/1");
+            assert!(volumes.staging_area(Some(&id), &name, false).is_err());
+            assert!(
+                volumes
+                    .staging_area(Some(&id), dir.path().to_str().unwrap(), true)
+                    .is_err()
+            );
+            let area = volumes.staging_area(Some(&id), &name, true).unwrap();
+            area.create().unwrap();
+            fill(&area.files(), "_data/saved");
+            note_exclusions(&area.files(), &Exclusions::from_iter(["*/cache"])).unwrap();
+            volumes.hold_for_restore(&id, &[name]).unwrap();
+            volumes.seal_restore(&id, &[area], "").unwrap();
+            let restarted = open();
+            restarted.settle(&id, committed).unwrap();
+            restarted.discard_staging(&id).unwrap();
+            restarted.empty_trash();
+            assert_eq!(names(&live), expected);
+            assert!(live.join("ann/cache/1").exists());
+            assert_eq!(names(dir.path()), "photos state");
+        }
+    }
+}

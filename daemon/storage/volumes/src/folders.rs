@@ -1,0 +1,251 @@
+//! Folders of the board that backups save: bind mounts by their paths, and volumes with `device` by their names.
+//!
+//! ```text
+//!  STATE/folders/KEY.json    where the folder was at its last backup or restore
+//!                KEY/_data   the folder, mounted read-only during a backup, so that its snapshot looks like a volume's
+//! ```
+
+use super::folder_swap::{KEPT_IN_PLACE, STAGING_HOME};
+use super::remove::discard;
+use super::staging::key;
+use super::{Volumes, device, folder_names};
+use fsutil::mounts::Mounts;
+use model::{Exclusions, Labels};
+use serde::{Deserialize, Serialize};
+use std::fs;
+use std::io::{Error, Result};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+const FOLDER: &str = "folders";
+/// The folders that the daemon keeps on a data disk.
+const OWN_FOLDERS: [&str; 3] = ["volumes", "moved-volumes", "replicated"];
+
+/// The place of a saved folder.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SavedFolder {
+    /// Its path without links.
+    pub path: PathBuf,
+    /// The mount point of its file system.
+    mount_point: PathBuf,
+    /// The folder in which restores stage: beside it, or inside if it is the top of its file system.
+    pub home: PathBuf,
+}
+
+impl SavedFolder {
+    /// Refuses what an unplugged disk leaves at its mount point.
+    pub fn check_mounted(&self) -> Result<()> {
+        match self.mount_point == Path::new("/") || device::is_mounted(&self.mount_point)? {
+            true => Ok(()),
+            false => Err(Error::other(format!(
+                "no disk is mounted at {}: mount the folder's disk",
+                self.mount_point.display()
+            ))),
+        }
+    }
+
+    /// A backup would save a repository into itself, and a restore would take the repository back in time.
+    pub fn check_no_repository(&self, excluded: &Exclusions) -> Result<()> {
+        let mut folders = vec![PathBuf::new()];
+        while let Some(below) = folders.pop() {
+            let folder = self.path.join(&below);
+            let entries = fs::read_dir(&folder).into_iter().flatten().flatten();
+            let inner = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+            let mut inner: Vec<PathBuf> = inner.map(|entry| below.join(entry.file_name())).collect();
+            inner.retain(|path| !excluded.excludes(path) && !path.ends_with(STAGING_HOME));
+            if ["keys", "snapshots"]
+                .iter()
+                .all(|name| inner.contains(&below.join(name)))
+                && folder.join("config").is_file()
+            {
+                return Err(Error::other(format!(
+                    "{} is a backup repository: move it out of the folder, or leave it out of new backups (bramble.backup.exclude)",
+                    folder.display()
+                )));
+            }
+            folders.append(&mut inner);
+        }
+        Ok(())
+    }
+}
+
+/// A folder that is mounted for a backup, until this value is dropped.
+pub struct FolderView(PathBuf);
+
+impl Drop for FolderView {
+    fn drop(&mut self) {
+        if let Err(error) = discard(&self.0) {
+            tracing::warn!(%error, folder = %self.0.display(), "unmounting a saved folder failed");
+        }
+    }
+}
+
+/// Unmounts the folders that a killed daemon was saving.
+pub(super) fn close_views(state: &Path) {
+    let all = state.join(FOLDER);
+    let views = folder_names(&all)
+        .map(|name| all.join(name))
+        .filter(|path| path.is_dir());
+    views.map(FolderView).for_each(drop);
+}
+
+/// Resolves the links in a path whose end may not exist.
+fn resolve(path: &Path) -> Result<PathBuf> {
+    let existing = path
+        .ancestors()
+        .find(|part| part.symlink_metadata().is_ok())
+        .unwrap_or(path);
+    let missing = |error: Error| {
+        Error::other(format!(
+            "{}: {error}. Check that its disk is there",
+            existing.display()
+        ))
+    };
+    let mut real = existing.canonicalize().map_err(missing)?;
+    real.extend(path.iter().skip(existing.iter().count()));
+    Ok(real)
+}
+
+impl Volumes {
+    /// The place at which [`Self::open_folder`] shows a folder as a volume.
+    pub fn folder_view(&self, name: &str) -> PathBuf {
+        self.shared.state.join(FOLDER).join(key(name))
+    }
+
+    /// Mounts a folder for its backup.
+    ///
+    /// # Errors
+    /// If the folder or its disk is missing, or a restore could not replace the folder safely.
+    pub fn open_folder(&self, name: &str, excluded: &Exclusions) -> Result<FolderView> {
+        let view = FolderView(self.folder_view(name));
+        discard(&view.0)?;
+        self.check_not_held(name).map_err(Error::other)?;
+        let folder = self.locate_folder(name, false)?;
+        folder.check_no_repository(excluded)?;
+        let data = view.0.join("_data");
+        fs::create_dir_all(&data)?;
+        let options = Labels::from([
+            ("device".to_owned(), folder.path.display().to_string()),
+            ("o".to_owned(), "bind,ro".to_owned()),
+        ]);
+        device::read(&options)
+            .and_then(|device| device.mount(&data))
+            .map_err(Error::other)?;
+        Ok(view)
+    }
+
+    /// The folder that a restore of this name goes into; none for an ordinary volume. A volume with `device` counts only if this board has
+    /// saved its folder.
+    pub(super) fn folder_to_restore(&self, name: &str, replace: bool) -> Result<Option<SavedFolder>> {
+        if !name.starts_with('/') && self.saved_folder(name).is_none() {
+            return Ok(None);
+        }
+        let folder = self.locate_folder(name, true)?;
+        let mut entries = fs::read_dir(&folder.path)?.flatten();
+        if !replace && entries.any(|entry| KEPT_IN_PLACE.iter().all(|kept| entry.file_name() != *kept)) {
+            return Err(Error::other(format!(
+                "the folder has files, which stay as they are. To go on with them: bramble volume use {name} BOARD. To replace them: \
+                 bramble restore --volume {name} --replace"
+            )));
+        }
+        Ok(Some(folder))
+    }
+
+    /// The place of a folder at its last backup or restore.
+    pub(super) fn saved_folder(&self, name: &str) -> Option<SavedFolder> {
+        atomicfile::read_json(&self.record_of(&self.path_of(name)?)).ok()?
+    }
+
+    /// The staging homes of folders that exist now.
+    pub(super) fn folder_homes(&self) -> Vec<PathBuf> {
+        let all = self.shared.state.join(FOLDER);
+        let records = folder_names(&all)
+            .filter_map(|name| atomicfile::read_json::<SavedFolder>(&all.join(name)).ok()?);
+        let homes = records.map(|folder| folder.home);
+        homes
+            .filter(|home| home.symlink_metadata().is_ok_and(|facts| facts.is_dir()))
+            .collect()
+    }
+
+    fn record_of(&self, path: &str) -> PathBuf {
+        self.folder_view(path).with_extension("json")
+    }
+
+    fn path_of(&self, name: &str) -> Option<String> {
+        match name.starts_with('/') {
+            true => Some(name.to_owned()),
+            false => device::read(&self.find(name)?.options?).ok()?.into_folder(),
+        }
+    }
+
+    /// Checks a folder, and records its place.
+    fn locate_folder(&self, name: &str, creates: bool) -> Result<SavedFolder> {
+        let given = self
+            .path_of(name)
+            .ok_or_else(|| Error::other("the volume's device is not a folder of the board"))?;
+        let (path, record, known) = (
+            resolve(Path::new(&given))?,
+            self.record_of(&given),
+            self.saved_folder(name),
+        );
+        if let Some(Err(error)) = known.as_ref().map(SavedFolder::check_mounted) {
+            return Err(Error::other(format!(
+                "{error}. If the folder has left that disk for good, delete {}",
+                record.display()
+            )));
+        }
+        let mounts = Mounts::read()?;
+        self.check_folder(&path, &mounts)?;
+        let mount_point = path.ancestors().find(|part| !mounts.devices_at(part).is_empty());
+        let mount_point = mount_point.unwrap_or(Path::new("/")).to_owned();
+        // A new board has no record, but these paths are meant for disks.
+        let lacks_disk = ["/mnt", "/media"]
+            .iter()
+            .any(|top| path.starts_with(top) && !mount_point.starts_with(top));
+        if creates && !lacks_disk {
+            fs::create_dir_all(&path)?;
+        }
+        let Some(parent) = path.parent().filter(|_| path.is_dir()) else {
+            return Err(Error::other(format!(
+                "the board has no folder {given}: mount its disk, or create the folder"
+            )));
+        };
+        let is_top = mount_point == path || parent.metadata()?.dev() != path.metadata()?.dev();
+        let home = if is_top {
+            path.join(STAGING_HOME)
+        } else {
+            parent.join(STAGING_HOME)
+        };
+        let folder = SavedFolder {
+            path,
+            mount_point,
+            home,
+        };
+        if known.as_ref() != Some(&folder) {
+            fs::create_dir_all(self.shared.state.join(FOLDER))?;
+            atomicfile::write_json(&record, &folder)?;
+        }
+        Ok(folder)
+    }
+
+    /// Refuses a folder with files of the system, of the daemon, or of another file system.
+    fn check_folder(&self, path: &Path, mounts: &Mounts) -> Result<()> {
+        model::check_data_name(&path.to_string_lossy()).map_err(Error::other)?;
+        let overlaps = |own: &Path| own.starts_with(path) || path.starts_with(own);
+        let state = &self.shared.state;
+        let mut disks = fsutil::data_disks::open(state).filter_map(|disk| disk.folder.canonicalize().ok());
+        let is_own = match disks.find(|disk| path.starts_with(disk)) {
+            Some(disk) => OWN_FOLDERS.iter().any(|name| overlaps(&disk.join(name))),
+            None => overlaps(&state.canonicalize()?),
+        };
+        match mounts.below(path) {
+            _ if is_own => Err(Error::other(
+                "the folder has Bramble's own files: give the app a folder of its own",
+            )),
+            Some(place) => Err(Error::other(format!(
+                "another file system is mounted at {place}, inside the folder: include folders that are on one disk each"
+            ))),
+            None => Ok(()),
+        }
+    }
+}
