@@ -139,12 +139,18 @@ impl AppFailure {
     /// A sentence, with a leading space, that names the other apps whose files a restore replaces; empty if there are none.
     pub fn sharing_note(&self, app: &str, services: &[crate::Service]) -> String {
         let users = services.iter().filter(|service| {
-            let template = &service.spec.task_template;
+            let containers = service.spec.task_template.container_spec.iter();
+            let mounts = containers.flat_map(|container| container.mounts.iter().flatten());
+            // Monitors mount the whole board, and have no files in it.
+            let mut sources = mounts
+                .filter_map(|mount| mount.source.as_deref())
+                .filter(|source| *source != "/");
             service.app() != app
-                && self
-                    .snapshots
-                    .iter()
-                    .any(|one| template.mounts_volume(&one.volume))
+                && sources.any(|source| {
+                    self.snapshots
+                        .iter()
+                        .any(|one| crate::data_overlaps(source, &one.volume))
+                })
         });
         let mut others: Vec<String> = users.map(|service| service.app().to_owned()).collect();
         others.sort();

@@ -163,6 +163,14 @@ impl LocalVolume {
         self.name.starts_with('/')
     }
 
+    /// True if backups save its files only where an app includes them: a folder, or a volume with `device`.
+    pub fn is_saved_on_request(&self) -> bool {
+        self.is_folder()
+            || self
+                .primary()
+                .is_some_and(|copy| copy.contents == Contents::Device)
+    }
+
     /// `volume db` or `folder /srv/db`, for messages.
     pub fn title(&self) -> String {
         let noun = if self.is_folder() { "folder" } else { "volume" };

@@ -4,7 +4,9 @@ use crate::owner::home::{Home, rehearsal};
 use crate::rehearsals::{copy_of, edit};
 use crate::simulated::spec;
 use ::spec::{EXCLUDE_LABEL, INCLUDE_LABEL};
+use bramble_plan::review;
 use management::*;
+use model::AccessRole;
 
 const FOLDER: &str = "/srv/mail";
 
@@ -57,4 +59,37 @@ fn an_included_folder_comes_back_after_a_fire() {
     home.follow(&id).unwrap();
     home.until_running();
     assert_eq!(home.restored.len(), 3);
+}
+
+#[test]
+fn only_an_administrator_takes_data_out_of_the_backups() {
+    let home = &mut home_with(INCLUDE_LABEL, "/mnt/srv/mail");
+    let before = home.simulated.view.clone();
+    edit(home, "shop_web", |container| {
+        container.labels = Some([(EXCLUDE_LABEL.to_owned(), "/mnt/photos".to_owned())].into());
+    });
+    let one = &mut home.simulated;
+    for (role, verdict) in [
+        (AccessRole::Admin, Verdict::Caution),
+        (AccessRole::Deploy, Verdict::Refusal),
+    ] {
+        let change = review::Proposal {
+            app: "shop",
+            before: &before,
+            after: &one.view,
+            reports: &one.reports,
+            origin: &review::Origin {
+                role,
+                ..Default::default()
+            },
+            recorded: &review::Places::new(),
+            skips_backup: false,
+        };
+        let mut found = review::review(&change, one.now, &mut one.rng).consequences;
+        found.retain(|consequence| consequence.kind == ConsequenceKind::BackupScope);
+        assert_eq!(
+            Vec::from_iter(found.iter().map(|consequence| consequence.verdict)),
+            [verdict; 2]
+        );
+    }
 }

@@ -13,6 +13,7 @@ use volumes::{FolderView, KEPT_IN_PLACE, Volumes, note_exclusions};
 /// The board's volumes and included folders, each with the folder that has its `_data`. Blocks.
 pub(super) fn candidates(volumes: &Volumes, scope: &BackupScope) -> Vec<(String, PathBuf)> {
     let mut all = volumes.with_files();
+    all.retain(|(name, _)| !scope.folders.contains(name));
     all.extend(
         scope
             .folders

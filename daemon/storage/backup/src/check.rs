@@ -267,7 +267,7 @@ fn describe(losses: &Losses, checked: &mut Checked) {
             id.get(..8).unwrap_or_default(),
             time.get(..10).unwrap_or_default(),
         );
-        let name = path.trim_start_matches("/volumes/");
+        let name = model::data_name(&path).unwrap_or(&path);
         let line = format!(
             "backup {id} of {name} ({day}) has lost {}{more}",
             names.join(", ")

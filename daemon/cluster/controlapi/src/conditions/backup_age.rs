@@ -26,8 +26,10 @@ fn is_current(view: &View, app: &App, record: &AnonymousBackup, place: BackupPla
 
 /// The volumes that have a backup at a place, each with the time of its last backup.
 fn last_backups(view: &View, place: BackupPlace) -> Vec<(String, Timestamp)> {
+    let included = super::backup_scope::included(view);
     let local = view
         .local_volumes()
+        .filter(|one| !one.is_saved_on_request() || included.contains(&one.name))
         .filter(|one| one.primary().is_some_and(|copy| copy.has_data()))
         .map(|one| (&one.name, [&one.last_backup, &one.second_backup]));
     let replicated = view

@@ -8,17 +8,24 @@ use spec::{BackupChoice, EXCLUDE_LABEL, INCLUDE_LABEL};
 use state::View;
 use std::collections::{BTreeMap, BTreeSet};
 
+fn choice(member: &Service) -> BackupChoice {
+    BackupChoice::checked(&member.spec.task_template)
+}
+
+/// The folders, and the volumes with `device`, that backups save.
+pub(super) fn included(view: &View) -> BTreeSet<String> {
+    view.services()
+        .flat_map(|member| choice(member).included)
+        .collect()
+}
+
 /// One hint for each app, until its labels include or exclude all such data.
 pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
     let view = &cluster.view;
     if view.backup_place(BackupPlace::First).is_none() {
         return Vec::new();
     }
-    let choice = |member: &Service| BackupChoice::checked(&member.spec.task_template);
-    let included: BTreeSet<String> = view
-        .services()
-        .flat_map(|member| choice(member).included)
-        .collect();
+    let included = included(view);
     let mut by_app: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     for member in view.services() {
         let containers = member.spec.task_template.container_spec.iter();

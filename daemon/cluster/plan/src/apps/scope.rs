@@ -2,7 +2,7 @@
 
 use crate::draft::Draft;
 use crate::new_task;
-use model::{Contents, Exclusions, LocalVolume, Service};
+use model::{Exclusions, Service};
 use spec::BackupChoice;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,14 +18,6 @@ pub(crate) fn included(draft: &Draft<'_>) -> BTreeSet<String> {
         .iter()
         .flat_map(|member| choice(member).included)
         .collect()
-}
-
-/// True of data that backups save only if it is included.
-pub(crate) fn is_optional(volume: &LocalVolume) -> bool {
-    volume.is_folder()
-        || volume
-            .primary()
-            .is_some_and(|copy| copy.contents == Contents::Device)
 }
 
 /// True if a service mounts a volume, or any part of a folder.

@@ -46,6 +46,8 @@ pub(super) fn observe(
     uses: &[(Arc<Task>, DataMount)],
 ) {
     if volume.is_folder() {
+        // No inventory lists folders, so none has to confirm a restore.
+        volume.copies.iter_mut().for_each(|copy| copy.arrived_at = None);
         let is_needed = |copy: &LocalCopy| {
             !copy.users.is_empty() && (draft.node(&copy.node).is_some() || users::is_of_service(draft, copy))
         };

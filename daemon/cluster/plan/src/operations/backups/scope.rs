@@ -41,7 +41,7 @@ pub(super) fn on_board(draft: &Draft<'_>, node: &NodeId) -> BackupScope {
 pub(super) fn obstacle(draft: &Draft<'_>, name: &str) -> Option<String> {
     draft
         .local_volume(name)
-        .filter(|volume| scope::is_optional(volume))?;
+        .filter(|volume| volume.is_saved_on_request())?;
     check_release(draft)
         .err()
         .filter(|_| scope::included(draft).contains(name))

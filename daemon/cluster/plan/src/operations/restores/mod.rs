@@ -24,7 +24,7 @@ fn check_names(draft: &Draft<'_>, source: &str, target: &str) -> Result<(), Stri
     }
     let is_optional = draft
         .local_volume(target)
-        .is_some_and(|volume| crate::apps::scope::is_optional(volume));
+        .is_some_and(|volume| volume.is_saved_on_request());
     match source.starts_with('/') || is_optional {
         true => super::check_release(draft),
         false => Ok(()),

@@ -215,7 +215,7 @@ fn data(draft: &Draft<'_>, task: &Task, mount: &Mount) -> Option<Data> {
     let is_included = |name: &&String| {
         draft
             .local_volume(name)
-            .is_some_and(|volume| scope::is_optional(volume))
+            .is_some_and(|volume| volume.is_saved_on_request())
             && scope::included(draft).contains(*name)
     };
     if let Some(name) = name.as_ref().filter(is_included) {
