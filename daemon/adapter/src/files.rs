@@ -3,6 +3,7 @@
 use crate::Adapter;
 use async_trait::async_trait;
 use bytes::Bytes;
+use fsutil::file_tree::FileTree;
 use fsutil::threads::run_blocking;
 use futures::StreamExt as _;
 use model::{FileChange, FileListing, FileUpload, UploadStatus};
@@ -23,15 +24,12 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 impl Files for Adapter {
     async fn list_files(&self, volume: &str, options: ListOptions) -> Result<FileListing, Error> {
         let files = self.backend.runtime.volumes().files(volume).await?;
-        files
-            .with(move |tree| tree.list(&options.path, options.after.as_deref(), &options.search))
-            .await
+        files.with(move |tree| list(tree, &options)).await
     }
 
     async fn list_partition(&self, partition: &str, options: ListOptions) -> Result<FileListing, Error> {
         let tree = self.backend.disks.read_partition(partition).await?;
-        let listed =
-            run_blocking(move || tree.list(&options.path, options.after.as_deref(), &options.search));
+        let listed = run_blocking(move || list(&tree, &options));
         listed.await.map_err(Error::internal)?
     }
 
@@ -87,6 +85,14 @@ impl Files for Adapter {
                 (buffer, None) => piece = buffer,
             }
         }
+    }
+}
+
+fn list(tree: &FileTree, options: &ListOptions) -> Result<FileListing, Error> {
+    let after = options.after.as_deref();
+    match options.is_unsorted {
+        true => tree.list_unsorted(&options.path, after, &options.search),
+        false => tree.list(&options.path, after, &options.search),
     }
 }
 

@@ -22,6 +22,9 @@ pub struct FileEntry {
     /// The time of its last change.
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub modified: Timestamp,
+    /// Its permission bits, up to 0o777. Boards of earlier releases leave them out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mode: Option<u32>,
 }
 
 /// The kind of an entry. Only files and folders can be opened.
@@ -49,9 +52,9 @@ pub enum FileKind {
 pub struct FileListing {
     /// The entry at the path.
     pub entry: FileEntry,
-    /// Folders first, and by name.
+    /// Folders first, and by name. An unsorted listing has any order, and may repeat entries of earlier pages.
     pub entries: Vec<FileEntry>,
-    /// The number of entries on later pages.
+    /// The number of entries on later pages. An unsorted listing need not count them.
     pub more: u64,
     /// The value of `after` for the next page.
     pub next: Option<String>,

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use bramble_e2e::{bramble, contains, docker, script, words};
 use lab::{Board, CommandOutput, Lab, Repository};
 use std::fs;
-use std::os::unix::fs::{MetadataExt as _, symlink};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -48,7 +48,15 @@ fn a_folder_goes_there_and_back(lab: &Lab, folder: &Path, volume: &Path) -> Resu
     fs::write(trip.join("a.jpg"), "second")?;
     contains(&files(lab, &upload).fails()?, "add --replace")?;
     files(lab, &format!("{upload} --replace")).ok()?;
+    let private = [("trip/a.jpg", 0o600), ("trip/empty", 0o700)];
+    for (path, mode) in private {
+        fs::set_permissions(volume.join("2026").join(path), fs::Permissions::from_mode(mode))?;
+    }
     files(lab, &format!("download photos:/2026/trip {here}/back")).ok()?;
+    for (path, mode) in private {
+        let copied = folder.join("back").join(path).metadata()?.mode() & 0o777;
+        ensure!(copied == mode, "the download of {path} has the mode {copied:o}");
+    }
     script(lab.board(1), &format!("diff -r {here}/trip {here}/back/trip"))?;
     contains(&files(lab, "rm photos:/2026").fails()?, "--recursive")?;
     files(lab, "mv photos:/2026/trip/a.jpg /a.jpg").ok()?;

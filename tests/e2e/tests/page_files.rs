@@ -8,6 +8,7 @@ use bramble_e2e::page::{self, audit, fill, follow};
 use bramble_e2e::{TIMEOUT, bramble, contains, script};
 use lab::data_disk::{LoopDisk, image};
 use lab::{Board, Lab, Repository, Stopwatch};
+use serde_json::json;
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
@@ -25,6 +26,9 @@ fn files_are_uploaded_edited_and_put_back() -> Result<()> {
     let browser = &mut page::open(lab, lab.board(1))?;
     lab.part("a text", || a_text_is_edited_and_put_back(lab, browser, volume))?;
     lab.part("HTML and SVG", || markup_never_runs(browser, volume))?;
+    lab.part("a dropped folder", || {
+        a_dropped_folder_keeps_its_empty_folders(browser, volume)
+    })?;
     lab.part("exFAT and NTFS", || disks_are_only_read(lab, browser, volume))?;
     lab.part("large uploads", || {
         large_uploads_take_little_memory(lab, browser, volume)
@@ -95,6 +99,26 @@ fn markup_never_runs(browser: &mut Browser, volume: &Path) -> Result<()> {
         answer.as_str().unwrap_or_default(),
         "application/octet-stream attachment; filename*=UTF-8''a.svg undefined",
     )
+}
+
+fn a_dropped_folder_keeps_its_empty_folders(browser: &mut Browser, volume: &Path) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let database = folder.path().join("database");
+    fs::create_dir_all(database.join("pg_logical/snapshots"))?;
+    fs::write(database.join("PG_VERSION"), "17")?;
+    go(browser, "")?;
+    browser.until("document.querySelector('[data-files]') !== null")?;
+    let data = json!({ "items": [], "files": [database], "dragOperationsMask": 1 });
+    for kind in ["dragEnter", "dragOver", "drop"] {
+        let event = json!({ "type": kind, "x": 100, "y": 100, "data": data });
+        browser.call("Input.dispatchDragEvent", &event)?;
+    }
+    browser.until("document.querySelector('#uploads').innerText.includes('Uploaded 2 of 2')")?;
+    ensure!(
+        volume.join("database/pg_logical/snapshots").is_dir(),
+        "the empty folder is missing"
+    );
+    browser.click("#uploads button")
 }
 
 /// A disk with two photos, one of them with a name that is not ASCII.

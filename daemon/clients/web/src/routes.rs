@@ -32,7 +32,7 @@ use httpd::{Admission, refusal_status};
 use maud::Markup;
 use model::errdefs::Error;
 use model::https::{AUTHORITY_PATH, HttpsStatus};
-use model::{AccessRole, FileUpload, Hidden, UploadStatus};
+use model::{AccessRole, FileChange, FileUpload, Hidden, UploadStatus};
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -70,6 +70,7 @@ pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> 
         .route("/update", post(update))
         .route(BUNDLE, post(receive_bundle))
         .route("/upload/{node}/{volume}", put(upload))
+        .route("/upload/{node}/{volume}/folder", put(upload_folder))
         .route("/download/{ticket}", get(download))
         .route("/logs/{kind}/{id}", get(log))
         .route("/shell/containers/{id}", post(shell_in))
@@ -297,6 +298,25 @@ async fn upload(
     let query = httpd::query(request.uri());
     let call = management::api::upload_file(&node, &volume, &FileUpload::parse(|name| query.text(name))?);
     Ok(Json(engine.put(call, Upload::stream(request.into_body())).await?))
+}
+
+/// Makes an empty folder of an upload. Other folders are made with their files.
+async fn upload_folder(
+    State(page): State<Arc<Page>>,
+    Path((node, volume)): Path<(String, String)>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Result<Json<UploadStatus>, Refusal> {
+    let engine = page.engine.with_role(page.access.role(&headers).await?);
+    let query = httpd::Query::read(query.as_deref());
+    let change = FileChange::MakeFolder(query.text_or_empty("path").to_owned());
+    engine
+        .call(management::api::change_files(&node, &volume, &change))
+        .await?;
+    Ok(Json(UploadStatus {
+        received: 0,
+        is_done: true,
+    }))
 }
 
 /// Streams the file of a ticket. Its connection gets the limits of a session, as a download takes long.

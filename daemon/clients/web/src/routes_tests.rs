@@ -239,6 +239,12 @@ const ROUTES: &[[&str; 4]] = &[
         "/upload/n1/a?path=b&modified=2020-01-01T00:00:00Z",
         "",
     ],
+    [
+        "admin",
+        "PUT /upload/{node}/{volume}/folder",
+        "/upload/n1/a/folder?path=b",
+        "",
+    ],
     ["anybody", "GET /download/{ticket}", "/download/expired", ""],
     ["admin", "POST /act/{kind}", "/act/storage", "act=prune"],
     ["admin", "POST /act/{kind}", "/act/backups", "act=run"],

@@ -144,7 +144,7 @@ async fn target(
 }
 
 async fn exists(api_client: &ApiClient, volume: &Place, path: &str) -> Result<bool, Error> {
-    let call = api::list_files(&volume.node, &volume.volume, path, None, None);
+    let call = api::list_files(&volume.node, &volume.volume, path, None, None, true);
     match api_client.call(call).await {
         Err(error) if client::is_missing(&error) => Ok(false),
         listed => listed.map(|_| true),

@@ -4,11 +4,14 @@ use super::{FileTree, failed, names};
 use crate::root::Folder;
 use model::errdefs::Error;
 use model::{FileEntry, FileKind, FileListing, file_name_bytes, file_name_text, file_path};
+use rustix::fs::RawDir;
 use std::collections::BinaryHeap;
 use std::ffi::OsStr;
-use std::fs::{self, Metadata};
-use std::io;
+use std::fs::{self, File, Metadata};
+use std::io::{self, Seek as _, SeekFrom};
+use std::mem::MaybeUninit;
 use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::MetadataExt as _;
 
 /// The entries of one listing.
 const PAGE: usize = 500;
@@ -53,11 +56,18 @@ pub(super) fn describe(name: String, metadata: &Metadata) -> FileEntry {
         kind,
         size: if kind == FileKind::File { metadata.len() } else { 0 },
         modified: modified.unwrap_or_default(),
+        mode: Some(metadata.mode() & 0o777),
     }
 }
 
-/// Only the entries of the page are asked for their sizes and times.
-fn page(folder: &Folder, after: Option<&str>, search: &str) -> io::Result<FileListing> {
+/// None if the entry was deleted since the folder was read.
+fn describe_in(folder: &Folder, name: String) -> Option<FileEntry> {
+    let at = folder.at(OsStr::from_bytes(&file_name_bytes(&name)));
+    Some(describe(name, &at.symlink_metadata().ok()?))
+}
+
+/// Reads all names of the folder. Only the entries of the page are asked for their sizes and times.
+fn sorted_page(folder: &Folder, after: Option<&str>, search: &str) -> io::Result<FileListing> {
     let (after, search) = (after.map(Key::of_cursor), search.to_lowercase());
     let (mut first, mut more) = (BinaryHeap::new(), 0);
     for entry in fs::read_dir(folder.path())? {
@@ -73,18 +83,10 @@ fn page(folder: &Folder, after: Option<&str>, search: &str) -> io::Result<FileLi
         }
     }
     let next = first.peek().filter(|_| more > 0).map(Key::cursor);
-    let described = |Key { name, .. }| {
-        // It may have been deleted meanwhile.
-        let metadata = folder
-            .at(OsStr::from_bytes(&file_name_bytes(&name)))
-            .symlink_metadata()
-            .ok()?;
-        Some(describe(name, &metadata))
-    };
     let entries = first
         .into_sorted_vec()
         .into_iter()
-        .filter_map(described)
+        .filter_map(|key| describe_in(folder, key.name))
         .collect();
     Ok(FileListing {
         entry: FileEntry::default(),
@@ -92,6 +94,46 @@ fn page(folder: &Folder, after: Option<&str>, search: &str) -> io::Result<FileLi
         more,
         next,
     })
+}
+
+/// The position and name of an unsorted page's first entry. No cursor of a sorted page begins with a slash.
+fn position_of(cursor: &str) -> Option<(u64, &str)> {
+    let (position, name) = cursor.strip_prefix('/')?.split_once('/')?;
+    Some((position.parse().ok()?, name))
+}
+
+/// Reads only one page of the folder. Returns none if the first entry has left its position: some file systems renumber entries when
+/// others are deleted, and the listing would then skip files.
+fn unsorted_page(
+    folder: &Folder,
+    first: Option<(u64, &str)>,
+    search: &str,
+) -> io::Result<Option<FileListing>> {
+    let (position, mut expected) = first.unzip();
+    let (mut position, search) = (position.unwrap_or_default(), search.to_lowercase());
+    let mut file = File::open(folder.path())?;
+    if file.seek(SeekFrom::Start(position)).is_err() {
+        return Ok(None);
+    }
+    let mut buffer = [MaybeUninit::<u8>::uninit(); 8192];
+    let (mut entries, mut listing) = (RawDir::new(file, &mut buffer), FileListing::default());
+    while let Some(entry) = entries.next() {
+        let entry = entry?;
+        let name = file_name_text(entry.file_name().to_bytes());
+        if expected.take().is_some_and(|expected| expected != name) {
+            return Ok(None);
+        }
+        let is_listed = name != "." && name != ".." && name.to_lowercase().contains(&search);
+        if is_listed && listing.entries.len() == PAGE {
+            listing.next = Some(format!("/{position}/{name}"));
+            break;
+        }
+        position = entry.next_entry_cookie();
+        if is_listed {
+            listing.entries.extend(describe_in(folder, name));
+        }
+    }
+    Ok(expected.is_none().then_some(listing))
 }
 
 impl FileTree {
@@ -108,9 +150,33 @@ impl FileTree {
     /// # Errors
     /// If the path is invalid or missing.
     pub fn list(&self, path: &str, after: Option<&str>, search: &str) -> Result<FileListing, Error> {
+        self.list_by(path, |folder| sorted_page(folder, after, search))
+    }
+
+    /// As [`Self::list`], but in the file system's order, so that all pages together read the folder once. If the cursor has become invalid,
+    /// the listing starts again with sorted pages: entries may repeat, but none is skipped.
+    ///
+    /// # Errors
+    /// If the path is invalid or missing.
+    pub fn list_unsorted(&self, path: &str, after: Option<&str>, search: &str) -> Result<FileListing, Error> {
+        let first = after.and_then(position_of);
+        if after.is_some() && first.is_none() {
+            return self.list(path, after, search);
+        }
+        self.list_by(path, |folder| match unsorted_page(folder, first, search)? {
+            Some(listing) => Ok(listing),
+            None => sorted_page(folder, None, search),
+        })
+    }
+
+    fn list_by(
+        &self,
+        path: &str,
+        page: impl FnOnce(&Folder) -> io::Result<FileListing>,
+    ) -> Result<FileListing, Error> {
         let listed = self.look(path).and_then(|entry| {
             let listing = match entry.kind {
-                FileKind::Folder => page(&self.folder(&names(path)?)?, after, search)?,
+                FileKind::Folder => page(&self.folder(&names(path)?)?)?,
                 _ => FileListing::default(),
             };
             Ok(FileListing { entry, ..listing })

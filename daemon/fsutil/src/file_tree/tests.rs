@@ -1,5 +1,6 @@
 use super::*;
 use model::{FileUpload, Replace, Timestamp};
+use std::collections::BTreeSet;
 use std::os::unix::fs::symlink;
 use tempfile::TempDir;
 
@@ -12,7 +13,6 @@ fn tree() -> (TempDir, FileTree) {
     (folder, tree)
 }
 
-/// It may replace files, so that the free space of the test's disk does not matter.
 fn upload(path: &str, size: u64) -> FileUpload {
     FileUpload {
         path: path.to_owned(),
@@ -172,4 +172,47 @@ fn pages_and_the_walk_have_every_entry_once() {
     })
     .unwrap();
     assert_eq!(files, 1101);
+}
+
+#[test]
+fn unsorted_pages_skip_no_entry_when_the_cursors_file_is_deleted() {
+    let (folder, tree) = tree();
+    let volume = folder.path().join("volume");
+    (0..1100).for_each(|number| fs::write(volume.join(number.to_string()), "").unwrap());
+    let first = tree.list_unsorted("", None, "").unwrap();
+    // The numbers of all names, and of different names.
+    let read_on = || {
+        let (mut entries, mut after) = (first.entries.clone(), first.next.clone());
+        while let Some(cursor) = after {
+            let listing = tree.list_unsorted("", Some(&cursor), "").unwrap();
+            entries.extend(listing.entries);
+            after = listing.next;
+        }
+        let names: BTreeSet<String> = entries.iter().map(|entry| entry.name.clone()).collect();
+        (entries.len(), names.len())
+    };
+    assert_eq!(first.more, 0, "the first page has read the whole folder");
+    assert_eq!(read_on(), (1100, 1100));
+    let name = first.next.as_deref().unwrap().rsplit('/').next().unwrap();
+    fs::remove_file(volume.join(name)).unwrap();
+    assert_eq!(read_on().1, 1099);
+    assert_eq!(tree.list_unsorted("", None, "109").unwrap().next, None);
+}
+
+#[test]
+fn only_small_replacements_may_use_the_reserve() {
+    let edit = Replace::Version(Timestamp::UNIX_EPOCH);
+    for (size, replace, replaced, needed) in [
+        (900_000, Replace::Any, None, 900_000),
+        (819_200, Replace::Any, Some(0), 819_200),
+        (2_000_000, Replace::Any, Some(2_000_000), 2_000_000),
+        (120, Replace::Any, Some(100), 0),
+        (9000, edit, Some(100), 0),
+    ] {
+        let upload = FileUpload {
+            replace,
+            ..upload("a", size)
+        };
+        assert_eq!(uploads::needed_room(&upload, 0, replaced), needed, "{size}");
+    }
 }

@@ -18,6 +18,8 @@ const FOLDER: &str = ".unfinished-uploads";
 const MAX_AGE: Duration = Duration::from_secs(7 * 24 * 3600);
 /// A file up to this size may replace another on a disk that is nearly full: an owner must be able to edit settings there.
 const SMALL: u64 = 1 << 20;
+/// The unit in which a file takes room.
+const BLOCK: u64 = 4096;
 /// Another upload may remove the empty folder at any moment.
 const TRIES: usize = 10;
 
@@ -29,6 +31,17 @@ fn unfinished(upload: &FileUpload) -> String {
         upload.modified
     );
     format!("{FOLDER}/{}", model::container_id(&identity.as_str().into()))
+}
+
+/// The bytes that must be free beyond the reserve. `replaced` is the size of the file at the upload's path, if there is a file.
+pub(super) fn needed_room(upload: &FileUpload, received: u64, replaced: Option<u64>) -> u64 {
+    let size = upload.size.unwrap_or_default();
+    match (replaced.filter(|_| size <= SMALL), upload.replace) {
+        (None, _) => size.saturating_sub(received),
+        // An editor saves a single file.
+        (Some(_), Replace::Version(_)) => 0,
+        (Some(old), _) => size.div_ceil(BLOCK).saturating_sub(old.div_ceil(BLOCK)) * BLOCK,
+    }
 }
 
 impl FileTree {
@@ -99,10 +112,8 @@ impl FileTree {
                 upload.path, status.received
             )));
         }
-        let size = upload.size.unwrap_or_default();
-        if size > SMALL || upload.replace == Replace::Nothing {
-            self.check_room(size.saturating_sub(status.received))?;
-        }
+        let replaced = self.look(&upload.path).ok().map(|old| old.size);
+        self.check_room(needed_room(upload, status.received, replaced))?;
         if offset == 0 {
             let mut tries = std::iter::repeat_with(|| self.create_unfinished(upload)).take(TRIES);
             let created =
@@ -151,7 +162,7 @@ impl FileTree {
     /// Writes a piece of an upload that has begun.
     ///
     /// # Errors
-    /// If the piece ends behind the file's size, or the disk fails.
+    /// If the piece ends behind the file's size or does not fit, or the disk fails.
     pub fn write_upload(&self, upload: &FileUpload, offset: u64, piece: &[u8]) -> Result<(), Error> {
         let length = piece.len() as u64;
         match upload.size {
@@ -161,8 +172,9 @@ impl FileTree {
                     upload.path
                 )));
             }
-            Some(_) => {}
-            None => self.check_room(length)?,
+            Some(size) if size <= SMALL => {}
+            // Apps and other uploads may have taken the room since this upload began.
+            _ => self.check_room(length)?,
         }
         let written = self
             .open_unfinished(upload)

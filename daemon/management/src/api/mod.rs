@@ -131,8 +131,8 @@ routes! {
 
     // === Files ===
 
-    /// The entry at a path of a board's volume, and of a folder the next 500 entries whose names contain `search`. Links are never followed.
-    Admin GET "/bramble/nodes/{id}/files/{volume}" list_files(id, volume; path: &str, after: Option<&str>, search: Option<&str>) -> FileListing;
+    /// The entry at a path of a board's volume, and of a folder the next 500 entries whose names contain `search`. Links are never followed. `unsorted` is faster for reading all pages.
+    Admin GET "/bramble/nodes/{id}/files/{volume}" list_files(id, volume; path: &str, after: Option<&str>, search: Option<&str>, unsorted: bool) -> FileListing;
     /// Makes a folder, or renames or deletes an entry.
     Admin POST "/bramble/nodes/{id}/files/{volume}" change_files(id, volume) with (FileChange) -> ();
     /// The bytes of a file.

@@ -15,6 +15,8 @@ pub struct ListOptions {
     pub after: Option<String>,
     /// A text that all names contain.
     pub search: String,
+    /// True if the entries may have any order.
+    pub is_unsorted: bool,
 }
 
 /// The files in this board's volumes, and on its other disks.

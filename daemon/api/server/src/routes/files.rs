@@ -23,6 +23,7 @@ fn options(query: &Query) -> ListOptions {
         path: query.text_or_empty("path").to_owned(),
         after: query.text("after").map(str::to_owned),
         search: query.text_or_empty("search").to_owned(),
+        is_unsorted: query.flag("unsorted"),
     }
 }
 

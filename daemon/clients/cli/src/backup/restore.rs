@@ -12,6 +12,7 @@ use model::BackupPlace;
 use serde_json::Value;
 use std::fs::File;
 use std::io::ErrorKind;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use tokio::signal::unix::{SignalKind, signal};
 use workflows::backup::restore::{Wanted, find, locate};
@@ -65,7 +66,7 @@ pub struct Restore {
     /// File of the volume to write to standard output, instead of restoring the volume.
     #[arg(long, value_name = "PATH", requires = "volume", conflicts_with_all = ["new_name", "replace", "board"])]
     file: Option<String>,
-    /// File to write instead of standard output.
+    /// File to write instead of standard output. Only you can read it.
     #[arg(long, short, value_name = "FILE", requires = "file")]
     output: Option<PathBuf>,
     /// Socket of the Engine API [default: the one in DOCKER_HOST, else /run/docker.sock].
@@ -181,7 +182,13 @@ async fn write_whole(
     part.push(".part");
     let part = PathBuf::from(part);
     let writing = || format!("writing {}", output.display());
-    let file = File::create_new(&part).map_err(|error| match error.kind() {
+    // The file's permissions are not known here, and it may hold keys.
+    let created = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(&part);
+    let file = created.map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => anyhow!(
             "{} already exists: an earlier attempt was interrupted, or another is under way. Remove the file \
              and try again",
@@ -206,6 +213,7 @@ mod tests {
     use clap::{Arg, Command};
     use std::future::{pending, ready};
     use std::io::Write as _;
+    use std::os::unix::fs::MetadataExt as _;
 
     #[test]
     fn the_socket_can_be_named_wherever_volumes_come_back() {
@@ -231,6 +239,7 @@ mod tests {
         assert!(interrupted.unwrap_err().to_string().starts_with("interrupted"));
         write_whole(&output, write, pending::<()>()).await.unwrap();
         assert_eq!(std::fs::read(&output).unwrap(), b"whole");
+        assert_eq!(output.metadata().unwrap().mode() & 0o077, 0);
         // The command was killed.
         let left = folder.path().join("app.conf.part");
         std::fs::write(&left, "").unwrap();

@@ -6,8 +6,9 @@ use anyhow::{Context as _, ensure};
 use management::api;
 use model::{FileEntry, FileKind, file_name_bytes, file_path};
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
 use std::os::unix::ffi::OsStringExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 pub(super) async fn run(remote: &Remote<'_>, path: &str, folder: &Path, replace: bool) -> anyhow::Result<()> {
@@ -26,7 +27,11 @@ pub(super) async fn run(remote: &Remote<'_>, path: &str, folder: &Path, replace:
     while let Some((path, target, entry)) = open.pop() {
         match entry.kind {
             FileKind::Folder => {
-                fs::create_dir_all(&target).with_context(|| format!("{target:?}"))?;
+                DirBuilder::new()
+                    .recursive(true)
+                    .mode(mode_of(&entry))
+                    .create(&target)
+                    .with_context(|| format!("{target:?}"))?;
                 for entry in remote.entries(&path).await?.1.into_iter().rev() {
                     open.push((file_path(&path, &entry.name), below(&target, &entry.name)?, entry));
                 }
@@ -57,6 +62,16 @@ fn below(folder: &Path, name: &str) -> anyhow::Result<PathBuf> {
     Ok(folder.join(OsString::from_vec(file_name_bytes(name))))
 }
 
+/// The permissions of a copy, before the umask. The user can always read and write the copy. It is private if the board names no permissions.
+fn mode_of(entry: &FileEntry) -> u32 {
+    let own = if entry.kind == FileKind::Folder {
+        0o700
+    } else {
+        0o600
+    };
+    (entry.mode.unwrap_or_default() & 0o777) | own
+}
+
 async fn fetch(remote: &Remote<'_>, path: &str, to: impl std::io::Write) -> anyhow::Result<()> {
     remote
         .api_client
@@ -71,14 +86,21 @@ async fn save(
     target: &Path,
     replace: bool,
 ) -> anyhow::Result<()> {
+    let mut mode = mode_of(entry);
     if let Ok(old) = target.symlink_metadata() {
         if (old.len(), old.modified()?) == (entry.size, entry.modified.try_into()?) {
             return Ok(());
         }
         ensure!(replace, "another file has this name: add --replace to replace it");
+        // A file that the user has made private stays private.
+        mode &= old.mode() | 0o700;
     }
     let part = target.with_file_name(format!(".bramble-download-{}", std::process::id()));
-    let file = File::create_new(&part)?;
+    let file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(mode)
+        .open(&part)?;
     let saved = async {
         fetch(remote, path, &file).await?;
         file.set_modified(entry.modified.try_into()?)?;

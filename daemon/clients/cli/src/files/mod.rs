@@ -171,6 +171,7 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
 }
 
 impl Remote<'_> {
+    /// An unsorted page: for each sorted page, the board would read the whole folder.
     async fn page(&self, path: &str, after: Option<&str>) -> anyhow::Result<model::FileListing> {
         Ok(self
             .api_client
@@ -180,11 +181,12 @@ impl Remote<'_> {
                 path,
                 after,
                 None,
+                true,
             ))
             .await?)
     }
 
-    /// The entry at a path, and all entries of a folder.
+    /// The entry at a path, and all entries of a folder: folders first, and by name.
     async fn entries(&self, path: &str) -> anyhow::Result<(FileEntry, Vec<FileEntry>)> {
         let mut all = self.page(path, None).await?;
         while let Some(after) = all.next.take() {
@@ -192,6 +194,14 @@ impl Remote<'_> {
             all.entries.extend(page.entries);
             all.next = page.next;
         }
+        all.entries.sort_by_cached_key(|entry| {
+            (
+                entry.kind != FileKind::Folder,
+                entry.name.to_lowercase(),
+                entry.name.clone(),
+            )
+        });
+        all.entries.dedup_by(|one, other| one.name == other.name);
         Ok((all.entry, all.entries))
     }
 

@@ -95,7 +95,7 @@ async function lane(own) {
 
 /**
  * @param {HTMLElement} target The element with `data-files`.
- * @param {[string, File][]} files Each with its path below the folder.
+ * @param {[string, File][]} files Each with its path below the folder. The path of an empty folder ends with a slash.
  */
 function add(target, files) {
     if (!all.lanes) all = batch();
@@ -103,7 +103,7 @@ function add(target, files) {
     for (const [name, file] of files) {
         const path = `${target.dataset.folder?.replace(/\/$/, "")}/${name}`;
         const query = new URLSearchParams({ path, size: `${file.size}`, modified: new Date(file.lastModified).toISOString(), replace });
-        all.waiting.push({ file, url: `${target.dataset.files}?${query}`, sent: 0 });
+        all.waiting.push({ file, url: `${target.dataset.files}${name.endsWith("/") ? "/folder" : ""}?${query}`, sent: 0 });
         [all.files, all.bytes] = [all.files + 1, all.bytes + file.size];
     }
     while (all.lanes < LANES && all.waiting.length) lane(all);
@@ -111,18 +111,19 @@ function add(target, files) {
 }
 
 /**
- * The files in and below a dropped entry.
+ * The files and empty folders in and below a dropped entry. A database's data may be unusable without its empty folders.
  * @param {FileSystemEntry} entry
  * @returns {Promise<[string, File][]>}
  */
 async function filesOf(entry) {
     if (entry.isFile) return [[entry.fullPath.slice(1), await new Promise((done, fail) => /** @type {FileSystemFileEntry} */ (entry).file(done, fail))]];
     const reader = /** @type {FileSystemDirectoryEntry} */ (entry).createReader();
+    /** @type {[string, File][][]} */
     const found = [];
     for (;;) {
         /** @type {FileSystemEntry[]} */
         const entries = await new Promise((done, fail) => reader.readEntries(done, fail));
-        if (!entries.length) return found.flat();
+        if (!entries.length) return found.length ? found.flat() : [[`${entry.fullPath.slice(1)}/`, new File([], entry.name)]];
         found.push(...(await Promise.all(entries.map(filesOf))));
     }
 }

@@ -42,6 +42,7 @@ pub(super) fn place(view: &View<'_>, volume: &str, rest: &[&str]) -> Option<Mark
             path,
             option("after="),
             option("search="),
+            false,
         ))?;
         let spot = Spot {
             view,
