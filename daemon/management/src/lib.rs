@@ -9,6 +9,7 @@
 
 pub mod api;
 mod app;
+pub mod backup_checkpoint;
 pub mod backup_groups;
 mod deployment;
 mod entrance;

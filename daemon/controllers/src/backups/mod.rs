@@ -7,11 +7,13 @@
 //!        ├─ images: those that users have named             └─ barriers: with other boards
 //!        ├─ cluster: a manager's store and keys
 //!        └─ restore: volumes
+//!  checkpoint: the volumes that a step need not save again after a restart
 //!  disaster_recovery: this board becomes the manager of a saved cluster
 //! ```
 
 mod answer;
 mod barriers;
+mod checkpoint;
 mod cluster;
 mod disaster_recovery;
 mod hooks;
@@ -224,7 +226,7 @@ impl Backend {
                 let saving = self.saving(request, repository).await?;
                 Ok(lines(move |lines| async move {
                     let _turn = turn;
-                    saving.run(&lines).await
+                    saving.run(&lines, None).await
                 }))
             }
         }

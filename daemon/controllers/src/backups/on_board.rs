@@ -1,6 +1,7 @@
 //! Backup steps that a board performs detached: saving its volumes, and restoring volumes.
 
 use super::answer::Answer;
+use super::checkpoint::Checkpoint;
 use super::restore::{Goal, Wanted};
 use super::{Repository, requests};
 use crate::Backend;
@@ -21,6 +22,7 @@ impl Backend {
     pub(crate) async fn perform_backup_step(
         &self,
         context: &StepContext,
+        number: u32,
         held: &mut Vec<Held>,
         step: &BackupStep,
         repository: &StepRepository,
@@ -34,7 +36,7 @@ impl Backend {
             step,
         );
         let request = requests::for_step(repository, &context.operation, step);
-        let job = Box::pin(self.run_job(&context.operation, held, step, request, lines));
+        let job = Box::pin(self.run_job(&context.operation, number, held, step, request, lines));
         let (ended, read) = join(job, read_all(context, answer)).await;
         // If both have failed, the reader's error is the cause.
         let answer = read?;
@@ -45,6 +47,7 @@ impl Backend {
     async fn run_job(
         &self,
         operation: &OperationId,
+        number: u32,
         held: &mut Vec<Held>,
         step: &BackupStep,
         request: BackupRequest,
@@ -59,7 +62,10 @@ impl Backend {
         }
         if request.action == BackupAction::Save {
             let saving = self.saving(request, repository).await?;
-            return Box::pin(saving.run(&lines)).await.map_err(Error::Invalid);
+            let checkpoint = Checkpoint::open(&self.node.config.state_dir, operation, number).await;
+            return Box::pin(saving.run(&lines, Some(checkpoint)))
+                .await
+                .map_err(Error::Invalid);
         }
         if let Some(reason) = self.runtime.volumes().mount_obstacle(&request.volume) {
             return Err(Error::Unavailable(reason));

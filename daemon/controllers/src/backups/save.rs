@@ -2,6 +2,7 @@
 
 use super::Repository;
 use super::barriers::Barriers;
+use super::checkpoint::Checkpoint;
 use super::moment::Moment;
 use super::pause::Users;
 use super::process::Process;
@@ -12,6 +13,7 @@ use backup::Saving;
 use backup::job::Work;
 use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
+use management::backup_checkpoint::SavedGroup;
 use management::backup_groups::{Member, User, groups};
 use model::{OperationId, SnapshotTag};
 use serde_json::json;
@@ -78,20 +80,34 @@ impl Backend {
 
 impl SavingVolumes {
     /// Saves one group after the other. A group that fails does not keep the others from being saved.
-    pub async fn run(self, lines: &Lines) -> Result<(), String> {
-        for group in &self.groups {
+    pub async fn run(self, lines: &Lines, mut checkpoint: Option<Checkpoint>) -> Result<(), String> {
+        for (index, group) in self.groups.iter().enumerate() {
             let names: Vec<String> = group.iter().map(|member| member.name.clone()).collect();
+            if let Some(earlier) = checkpoint
+                .as_ref()
+                .and_then(|checkpoint| checkpoint.saved.lines_of(&names))
+            {
+                for line in earlier {
+                    lines.send(&line).await?;
+                }
+                continue;
+            }
             lines
                 .send(&json!({ "id": names.first(), "status": "Saving" }))
                 .await?;
             let (volumes, own) = (self.volumes.clone(), names.clone());
             let emptied = run_blocking(move || own.iter().for_each(|name| volumes.empty_trash_beside(name)));
             emptied.await.map_err(|error| error.to_string())?;
-            if let Err(error) = Box::pin(self.save(group, &names, lines)).await {
-                tracing::warn!(volumes = ?names, %error, "saving volumes failed");
-                for member in group {
-                    let line = json!({ "id": member.name, "error": error, "mounted": member.mounted });
-                    lines.send(&line).await?;
+            let has_more = index + 1 < self.groups.len() || self.request.images;
+            match (Box::pin(self.save(group, &names, lines)).await, &mut checkpoint) {
+                (Ok(Some(saved)), Some(checkpoint)) if has_more => checkpoint.add(saved).await,
+                (Ok(_), _) => {}
+                (Err(error), _) => {
+                    tracing::warn!(volumes = ?names, %error, "saving volumes failed");
+                    for member in group {
+                        let line = json!({ "id": member.name, "error": error, "mounted": member.mounted });
+                        lines.send(&line).await?;
+                    }
                 }
             }
         }
@@ -109,10 +125,19 @@ impl SavingVolumes {
             ))
             .await?;
         }
+        if let Some(checkpoint) = checkpoint {
+            checkpoint.remove().await;
+        }
         Ok(())
     }
 
-    async fn save(&self, group: &[Member], names: &[String], lines: &Lines) -> Result<(), String> {
+    /// Returns the lines of the group's snapshots, unless a hook has failed or a snapshot is incomplete.
+    async fn save(
+        &self,
+        group: &[Member],
+        names: &[String],
+        lines: &Lines,
+    ) -> Result<Option<SavedGroup>, String> {
         let request = &self.request;
         let moment = match request.moment.as_str() {
             "" => SnapshotTag::Moment.with(OperationId::generate(&mut rand::rng())),
@@ -150,6 +175,7 @@ impl SavingVolumes {
             ),
         };
         let outcome = moment.run().await;
+        let (mut reported, mut is_complete) = (SavedGroup::new(), outcome.failed_hooks.is_empty());
         for problem in outcome.failed_hooks {
             lines
                 .send(&json!({ "id": names.first(), "error": problem }))
@@ -160,7 +186,9 @@ impl SavingVolumes {
             let line =
                 json!({ "id": member.name, "aux": saved, "pausedSeconds": pause, "mounted": member.mounted });
             lines.send(&line).await?;
+            is_complete &= saved.problems.is_empty();
+            reported.insert(member.name.clone(), line);
         }
-        Ok(())
+        Ok(is_complete.then_some(reported))
     }
 }

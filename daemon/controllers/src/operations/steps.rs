@@ -72,7 +72,14 @@ impl Board for Backend {
                 let repository = request
                     .repository
                     .ok_or_else(|| Error::invalid("the step names no repository"))?;
-                Box::pin(self.perform_backup_step(context, &mut kept.held, &step, &repository)).await
+                Box::pin(self.perform_backup_step(
+                    context,
+                    request.number,
+                    &mut kept.held,
+                    &step,
+                    &repository,
+                ))
+                .await
             }
             Action::Backup(BackupStep::PutBack(spec)) => {
                 let repository = request
