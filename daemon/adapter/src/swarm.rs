@@ -47,6 +47,8 @@ impl Swarm for Adapter {
             spec.encryption_config.auto_lock_managers = Some(true);
         }
         cluster::validate(&spec).map_err(Error::with_grpc_prefix)?;
+        cluster::check_proxies(&spec, None, [self.backend.node.address().ip()])
+            .map_err(Error::with_grpc_prefix)?;
         let mut pools = request.default_addr_pool.unwrap_or_default();
         subnets::pools(&pools, request.subnet_size).map_err(Error::with_grpc_prefix)?;
         if pools.is_empty() {

@@ -52,9 +52,10 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
     let conditions = BoardConditions::default();
     let (files, data) = (Files::below(&own.board_root), own.state_dir.clone());
     let sensors = Sensors::open(files, data, config.labels.clone(), conditions.clone()).await;
-    let page = WebPage::open(&config).await?;
+    let mut page = WebPage::open(&config).await?;
     let page_port = page.shown.subscribe();
     let opened = engine::open(&config, sensors.labels(), &page, &conditions).await?;
+    page.routing = opened.routing.clone();
     let watcher = Watcher::new(own);
     let addresses = watcher.addresses();
     let reached = addresses.reached.clone();

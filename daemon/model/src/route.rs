@@ -1,5 +1,9 @@
 //! Routes: the names under which every board passes HTTP and HTTPS on to a service.
 
+mod proxies;
+
+pub use proxies::{TUNNEL_LABEL, TrustedProxies, TunnelTask, VOUCHED_PORTS};
+
 use crate::remote::Gateway;
 use crate::{Hidden, ServiceId, Subnet};
 use ipnet::IpNet;
@@ -9,6 +13,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
+
+/// The web page's default port, at which the page answers only the LAN.
+pub const PAGE_PORT: u16 = 2378;
 
 /// The clients that a route, or a published port at an IPv6 address, answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -80,23 +87,6 @@ impl FromStr for AddressList {
 impl fmt::Display for AddressList {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&Vec::from_iter(self.0.iter().map(IpNet::to_string)).join(","))
-    }
-}
-
-/// The proxies before the cluster's own. Their clients count as the internet.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct TrustedProxies {
-    /// The setting `trusted_proxies`.
-    pub named: AddressList,
-    /// The cluster's own addresses, while a service is a tunnel. Requests from there are the tunnel's if they have `X-Forwarded-For`.
-    pub tunnels: AddressList,
-}
-
-impl TrustedProxies {
-    /// True in a cluster without such proxies.
-    pub fn is_empty(&self) -> bool {
-        *self == Self::default()
     }
 }
 

@@ -158,6 +158,17 @@ impl Task {
         networks.any(|network| network.target() == "host")
     }
 
+    /// The task that owns this task's network namespace.
+    pub fn sandbox(&self) -> &TaskId {
+        self.origin.network_of.as_ref().unwrap_or(&self.id)
+    }
+
+    /// True if its service was a tunnel when the task was made.
+    pub fn began_as_tunnel(&self) -> bool {
+        let label = self.origin.service_labels.get(crate::route::TUNNEL_LABEL);
+        label.is_some_and(|value| value == "true")
+    }
+
     /// A standalone container's `HostConfig`: options that services have no field for.
     pub fn host_config(&self) -> Option<&HostConfig> {
         let request = self.origin.standalone.as_ref()?.request.as_ref()?;

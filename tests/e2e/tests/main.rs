@@ -106,6 +106,7 @@ mod trust;
 mod turns;
 mod two_boards;
 mod update;
+mod visitors;
 mod volume_move;
 mod volumes;
 mod vpn;

@@ -1,14 +1,15 @@
 //! The limits of each kind of HTTP listener, and the admission of its connections. `daemon/docs/reference/boards.md` lists the same numbers.
 
 use crate::refusal::{self, Format};
-use admission::{Limited, Limits, Overflow, Pool, Refusal, Source, Ticket};
+use admission::{Limited, Limits, Overflow, Pool, Refusal, Source, Ticket, is_on_lan};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use model::route::Reach;
+use model::route::Routing;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 
 /// Largest request head of the Engine API, in bytes. `X-Registry-Config` has the logins of all registries, and a build's URL its arguments.
 pub(crate) const API_HEAD: usize = 128 << 10;
@@ -46,6 +47,29 @@ const CERTIFICATE_HOLDERS: Limits = Limits::trusted(512, 384);
 const SOCKET_QUEUE: Limits = Limits::trusted(1024, 1024);
 pub(crate) const SOCKET_CLIENTS: Limits = Limits::trusted(512, 512);
 
+/// The clients that a listener answers.
+pub enum Audience {
+    /// All clients.
+    Everybody,
+    /// Clients on the LAN, except the tunnels and named proxies of this routing.
+    Lan(watch::Receiver<Arc<Routing>>),
+}
+
+impl Audience {
+    pub(crate) fn includes(&self, peer: SocketAddr, local: IpAddr) -> bool {
+        match self {
+            Self::Everybody => true,
+            Self::Lan(routing) => {
+                is_on_lan(peer.ip())
+                    && !routing
+                        .borrow()
+                        .proxies
+                        .is_proxy_to_page(peer, local.to_canonical())
+            }
+        }
+    }
+}
+
 /// The pools of one listener.
 pub(crate) struct Gate {
     /// New connections.
@@ -54,8 +78,7 @@ pub(crate) struct Gate {
     trusted: Pool,
     format: Format,
     refusals: Arc<Semaphore>,
-    /// The clients that are admitted by IPv6.
-    pub reach: Reach,
+    pub audience: Audience,
 }
 
 impl Gate {
@@ -65,17 +88,17 @@ impl Gate {
             trusted,
             format,
             refusals: Arc::new(Semaphore::new(MAX_REFUSALS)),
-            reach: Reach::Internet,
+            audience: Audience::Everybody,
         }
     }
 
-    pub fn page(reach: Reach) -> Self {
+    pub fn page(audience: Audience) -> Self {
         let gate = Self::new(
             Pool::new("connections to the web page", BROWSERS),
             Pool::new("signed-in connections to the web page", SIGNED_IN),
             Format::Text,
         );
-        Self { reach, ..gate }
+        Self { audience, ..gate }
     }
 
     /// Nobody signs in there.

@@ -16,7 +16,7 @@ mod tls;
 mod unread_body;
 mod websocket;
 
-pub use gate::Admission;
+pub use gate::{Admission, Audience};
 pub use http_error::HttpError;
 pub use json_list::{JsonList, read_list};
 pub use query::{Query, parse_uri, query};

@@ -4,7 +4,7 @@ use crate::gate::{API_HEAD, Admission, BROWSER_HEAD, Gate};
 use crate::hijack;
 use crate::refusal::{self, Format};
 use crate::unread_body::UnreadBody;
-use admission::{Limited, Source, is_on_lan};
+use admission::{Limited, Source};
 use axum::Router;
 use axum::extract::ConnectInfo;
 use axum::http::{Method, Request, Version};
@@ -117,7 +117,7 @@ pub(crate) async fn accept_each_tcp<S>(
         // A socket for both families shows IPv4 clients as `::ffff:192.0.2.7`.
         let from = SocketAddr::new(from.ip().to_canonical(), from.port());
         let local = stream.local_addr().ok()?.ip();
-        if gate.reach.is_lan() && !is_on_lan(from.ip()) {
+        if !gate.audience.includes(from, local) {
             return None;
         }
         let source = Source::new(from.ip(), local);

@@ -52,7 +52,7 @@ fn page() -> SocketAddr {
     let no_tls = watch::channel(None).1;
     tokio::spawn(crate::serve_both(
         listener,
-        model::route::Reach::Lan,
+        crate::Audience::Lan(tokio::sync::watch::channel(Default::default()).1),
         no_tls,
         routes(),
         CancellationToken::new(),

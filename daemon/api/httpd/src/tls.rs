@@ -1,10 +1,9 @@
 //! TLS: with client certificates, and for browsers.
 
-use crate::gate::{Admission, Gate};
+use crate::gate::{Admission, Audience, Gate};
 use crate::server::{self, Browser};
 use admission::Limited;
 use axum::Router;
-use model::route::Reach;
 use nix::sys::socket::{setsockopt, sockopt};
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
@@ -75,10 +74,10 @@ async fn handshake(
 pub(crate) const HANDSHAKE_RECORD: u8 = 0x16;
 
 /// Serves a router at a TCP port until shutdown, by HTTP, and by HTTPS while there are settings for that: a connection's first byte tells
-/// which. Requests have their address ([`axum::extract::ConnectInfo`]) and their [`Admission`] as extensions. Connections of IPv6 clients beyond `reach` are closed unread.
+/// which. Requests have their address ([`axum::extract::ConnectInfo`]) and their [`Admission`] as extensions. Connections of clients outside `audience` are closed unread.
 pub async fn serve_both(
     listener: TcpListener,
-    reach: Reach,
+    audience: Audience,
     tls: watch::Receiver<Option<Arc<ServerConfig>>>,
     router: Router,
     shutdown: CancellationToken,
@@ -109,7 +108,7 @@ pub async fn serve_both(
             }
         })
     };
-    server::accept_each_tcp(listener, Gate::page(reach), &shutdown, serve).await;
+    server::accept_each_tcp(listener, Gate::page(audience), &shutdown, serve).await;
 }
 
 #[cfg(test)]
@@ -124,7 +123,7 @@ mod tests {
         let (shutdown, tls) = (CancellationToken::new(), watch::Sender::default());
         let serving = serve_both(
             listener,
-            Reach::Lan,
+            Audience::Everybody,
             tls.subscribe(),
             Router::new(),
             shutdown.clone(),

@@ -5,7 +5,8 @@ use anyhow::Context as _;
 use axum::Router;
 use controllers::Backend;
 use dataplane::PagePort;
-use model::route::Reach;
+use httpd::Audience;
+use model::route::{PAGE_PORT, Routing};
 use node::settings::{Config, Listen};
 use rustls::ServerConfig;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -16,7 +17,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// The page's default address on a board without IPv6.
-const USUAL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 2378);
+const USUAL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), PAGE_PORT);
 
 /// The web page of this board.
 pub struct WebPage {
@@ -27,6 +28,8 @@ pub struct WebPage {
     pub port: Arc<PagePort>,
     /// The page's address while it is reachable from the LAN.
     pub shown: watch::Sender<Option<SocketAddr>>,
+    /// Names the tunnels and proxies, which the page does not answer at its default port.
+    pub routing: watch::Receiver<Arc<Routing>>,
     /// The packet filter redirects port 80 to this listener while that port is not otherwise in use.
     port_80: Option<TcpListener>,
 }
@@ -50,6 +53,7 @@ impl WebPage {
             socket: config.api.clone(),
             port: Arc::new(PagePort::new(USUAL.port())),
             shown: watch::Sender::default(),
+            routing: watch::channel(Arc::default()).1,
             port_80,
         })
     }
@@ -91,6 +95,7 @@ impl WebPage {
             socket: _,
             port,
             shown,
+            routing,
             port_80,
         } = self;
         let redirecting = serve_port_80(port_80, shown.subscribe(), shutdown.clone());
@@ -98,6 +103,7 @@ impl WebPage {
             router: page,
             tls: tls.page.subscribe(),
             shown: &shown,
+            routing,
         };
         let serve = |stop: CancellationToken| page.serve_once(listen, stop);
         let serving = async {
@@ -125,6 +131,7 @@ async fn serve_port_80(
 struct Page<'a> {
     router: Router,
     tls: watch::Receiver<Option<Arc<ServerConfig>>>,
+    routing: watch::Receiver<Arc<Routing>>,
     shown: &'a watch::Sender<Option<SocketAddr>>,
 }
 
@@ -142,9 +149,9 @@ impl Page<'_> {
             Listen::Off => None,
         };
         // No NAT shields an IPv6 address or a router's "exposed host", so only an address that the owner has configured answers everybody.
-        let reach = match listen {
-            Listen::At(_) => Reach::Internet,
-            Listen::Usual | Listen::Off => Reach::Lan,
+        let audience = match listen {
+            Listen::At(_) => Audience::Everybody,
+            Listen::Usual | Listen::Off => Audience::Lan(self.routing.clone()),
         };
         let Some(listener) = listener else {
             return stop.cancelled().await;
@@ -152,7 +159,7 @@ impl Page<'_> {
         let address = listener.local_addr().ok();
         let address = address.filter(|address| !address.ip().is_loopback());
         self.shown.send_replace(address);
-        httpd::serve_both(listener, reach, self.tls.clone(), self.router.clone(), stop).await;
+        httpd::serve_both(listener, audience, self.tls.clone(), self.router.clone(), stop).await;
         self.shown.send_replace(None);
     }
 }

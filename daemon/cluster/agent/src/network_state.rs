@@ -15,6 +15,8 @@ use tokio::sync::watch;
 
 /// Pauses between tries.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(8));
+/// No map lists a tunnel whose label has been removed since, or whose leader runs an older release.
+const TUNNEL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The networks that the node is to have, and those that it has.
 pub(crate) struct NetworkState {
@@ -147,6 +149,22 @@ fn lacking(applied: &Applied, task: &Task) -> Option<String> {
         missing.network.spec.name,
         error.unwrap_or_default()
     ))
+}
+
+/// Delays a tunnel's task until the board tells its connections from the LAN's. A task may arrive before the map that lists it.
+pub(crate) async fn tunnel_is_known(state: &NetworkState, task: &Task) {
+    if !task.began_as_tunnel() {
+        return;
+    }
+    let is_listed = |applied: &Applied| {
+        let mut tunnels = applied
+            .network_map
+            .iter()
+            .flat_map(|map| &map.routing.proxies.tasks);
+        tunnels.any(|tunnel| tunnel.sandbox == *task.sandbox())
+    };
+    let mut applied = state.applied();
+    let _ = tokio::time::timeout(TUNNEL_TIMEOUT, applied.wait_for(is_listed)).await;
 }
 
 /// Ends when the node has all networks of a task.

@@ -3,6 +3,7 @@
 use super::authority;
 use super::settings::merged;
 pub use super::settings::validate;
+pub use super::trusted_proxies::check_proxies;
 use model::errdefs::Error;
 use model::{ClusterSpec, FloatingSetting, Hidden, Timestamp, Version};
 use pki::lock::UnlockKey;
@@ -40,6 +41,10 @@ pub fn update(
         return Err(Error::invalid("modification of cluster name is not allowed"));
     }
     validate(&spec)?;
+    let boards = view
+        .nodes()
+        .filter_map(|node| node.status.addr.as_deref()?.parse().ok());
+    check_proxies(&spec, Some(&old.spec), boards)?;
     let mut cluster = (**old).clone();
     authority::change(&mut cluster, &mut spec.ca_config, &old.spec.ca_config, now)?;
     if let Some(keys) = &mut cluster.keys {

@@ -72,6 +72,7 @@ pub mod standalone;
 pub mod standby;
 pub mod subnets;
 pub mod takeover;
+mod trusted_proxies;
 mod versions;
 pub mod volumes;
 

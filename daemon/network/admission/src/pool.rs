@@ -4,7 +4,7 @@ use crate::Source;
 use crate::table::{Full, Limits, Table};
 use parking_lot::Mutex;
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -74,8 +74,7 @@ impl Pool {
     /// # Errors
     /// If the pool or the client is at its limit.
     pub fn admit_forwarded(&self, connection: &Ticket, client: IpAddr) -> Result<Ticket, Refusal> {
-        let source = Source::new(client, Ipv6Addr::UNSPECIFIED.into());
-        self.issue(source, connection.0.evicted.clone())
+        self.issue(Source::remote(client), connection.0.evicted.clone())
     }
 
     fn issue(&self, source: Source, evicted: CancellationToken) -> Result<Ticket, Refusal> {
@@ -152,6 +151,12 @@ impl Ticket {
     /// True if the connection is in this pool.
     pub fn is_in(&self, pool: &Pool) -> bool {
         Arc::ptr_eq(&self.0.seat.lock().pool.0, &pool.0)
+    }
+
+    /// Counts a proxy's connection for the client that now uses it, so that a full pool evicts a connection of the busiest client.
+    pub fn charge(&self, client: IpAddr) {
+        let seat = self.0.seat.lock();
+        seat.pool.0.table.lock().charge(seat.id, Source::remote(client));
     }
 
     /// Moves the connection to another pool, whose lifetime and bytes count from now. Waits up to `patience` for a seat, so that a burst of

@@ -11,6 +11,11 @@ impl Source {
     /// All clients of a Unix socket.
     pub const LOCAL: Self = Self(IpAddr::V4(Ipv4Addr::LOCALHOST));
 
+    /// The source of a client on the internet.
+    pub(crate) fn remote(client: IpAddr) -> Self {
+        Self::new(client, Ipv6Addr::UNSPECIFIED.into())
+    }
+
     /// The source of a connection from `peer` to the board's address `local`.
     ///
     /// A remote IPv6 host can choose any address of its /64, so that prefix counts. The board's own /64 is shared by the whole LAN, so

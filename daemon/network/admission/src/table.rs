@@ -110,11 +110,24 @@ impl<T> Table<T> {
     /// Frees a seat; none if its connection was evicted.
     pub fn remove(&mut self, id: u64) -> Option<T> {
         let entry = self.entries.remove(&id)?;
-        match self.count(entry.source) {
-            0 | 1 => self.counts.remove(&entry.source),
-            count => self.counts.insert(entry.source, count - 1),
-        };
+        self.count_down(entry.source);
         Some(entry.value)
+    }
+
+    /// Counts a seat for another source, whatever that source's limit is.
+    pub fn charge(&mut self, id: u64, source: Source) {
+        if let Some(entry) = self.entries.get_mut(&id).filter(|entry| entry.source != source) {
+            let before = std::mem::replace(&mut entry.source, source);
+            self.count_down(before);
+            *self.counts.entry(source).or_default() += 1;
+        }
+    }
+
+    fn count_down(&mut self, source: Source) {
+        match self.count(source) {
+            0 | 1 => self.counts.remove(&source),
+            count => self.counts.insert(source, count - 1),
+        };
     }
 
     /// Notes the source of an authenticated client. Its later connections are evicted last.
@@ -208,5 +221,16 @@ mod tests {
         let mut table = Table::<()>::new();
         (0..1000).for_each(|number| table.remember(source(number)));
         assert_eq!(table.known.len(), MAX_KNOWN);
+    }
+
+    #[test]
+    fn a_proxys_busiest_client_is_evicted_first() {
+        let (mut table, limits) = (Table::new(), (16, usize::MAX, Overflow::RefuseSource));
+        outcomes(&mut table, limits, &[1; 16]);
+        for id in 1..=16 {
+            table.charge(id, source(if id <= 6 { 2 } else { 3 }));
+        }
+        assert_eq!(table.counts.len(), 2);
+        assert_eq!(outcomes(&mut table, limits, &[1]), [Ok(Some(6))]);
     }
 }

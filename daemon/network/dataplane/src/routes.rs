@@ -42,10 +42,10 @@ impl RoutedNetworking {
             requests,
         ));
         Ok(Self {
+            routing: watch::Sender::new(network.saved_routing.clone()),
             network,
             tables,
             port_80,
-            routing: watch::Sender::default(),
         })
     }
 
@@ -131,7 +131,11 @@ impl Networking for RoutedNetworking {
         self.publish(&network_map.routing);
         if !network_map.routing.is_empty() {
             // The certificates' keys must not reach the network's files or the DNS process.
-            Arc::make_mut(&mut network_map).routing = Arc::default();
+            let for_packet_filter = Routing {
+                proxies: network_map.routing.proxies.clone(),
+                ..Routing::default()
+            };
+            Arc::make_mut(&mut network_map).routing = Arc::new(for_packet_filter);
         }
         // First the network: the packet filter refuses connections to backends that it does not know.
         let applied = Networking::apply(&self.network, network_map).await;

@@ -95,6 +95,8 @@ pub struct DesiredState {
     pub ingress_path_mtu: Option<u32>,
     /// The state of IPv6 on the board.
     pub ipv6: BoardIpv6,
+    /// The top-level control groups that hold the board's own programs, and no task.
+    pub system_groups: Vec<&'static str>,
 }
 
 impl DesiredState {
@@ -116,6 +118,7 @@ impl DesiredState {
             floating: None,
             ingress_path_mtu: None,
             ipv6: BoardIpv6::default(),
+            system_groups: Vec::new(),
         }
     }
 

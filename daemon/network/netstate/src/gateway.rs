@@ -23,7 +23,7 @@ pub const TABLE: TableId = TableId {
     name: "bramble_gateway",
 };
 /// The name server must be no open resolver, even if the router forwards its port.
-const PRIVATE: &str = "10.0.0.0/8, 100.64.0.0/10, 127.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16";
+pub(crate) const PRIVATE: &str = "10.0.0.0/8, 100.64.0.0/10, 127.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16";
 const DNS: &str = "meta l4proto { tcp, udp } th dport";
 
 /// The kernel's peers. Devices roam, so they have no endpoints.

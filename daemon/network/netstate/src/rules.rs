@@ -10,6 +10,7 @@ mod policy_routes;
 mod proxy;
 mod ranges;
 mod task;
+mod vouching;
 
 use nftables::Table;
 

@@ -1,6 +1,6 @@
 //! Takes the daemon's privileges and files from the proxy's process, before it reads a byte of a client.
 
-use nix::sys::resource::{Resource, setrlimit};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::unistd::{Gid, Uid, chroot, setgroups, setresgid, setresuid};
 use std::io;
 use std::path::Path;
@@ -22,6 +22,9 @@ pub fn confine(folder: &Path) -> io::Result<()> {
     setgroups(&[])?;
     setresgid(group, group, group)?;
     setresuid(user, user, user)?;
+    // The usual 1,024 descriptors would run out before the pools' limits apply, and the internet could lock out the LAN.
+    let (_, most) = getrlimit(Resource::RLIMIT_NOFILE)?;
+    setrlimit(Resource::RLIMIT_NOFILE, most, most)?;
     setrlimit(Resource::RLIMIT_NPROC, 0, 0)?;
     Ok(nix::sys::prctl::set_no_new_privs()?)
 }

@@ -6,7 +6,7 @@ use crate::connector::Stream;
 use crate::headers;
 use crate::progress::{Exchange, Progress};
 use crate::site::Site;
-use crate::visitor::Visitor;
+use crate::visitor::{PeerKind, Visitor};
 use admission::Ticket;
 use http::header::{self, HeaderValue};
 use http::request::Parts;
@@ -15,6 +15,7 @@ use http::{Method, Request, Response, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::io::AsyncWriteExt as _;
@@ -25,8 +26,9 @@ const CHALLENGES: &str = "/.well-known/acme-challenge/";
 /// A client's connection. It stays admitted, and delays the proxy's exit, until this is dropped.
 pub struct Client {
     pub peer: Visitor,
-    /// True for a program of this board, whose calls the packet filter leads to a loopback address.
-    pub is_own_board: bool,
+    pub kind: PeerKind,
+    /// The peer's address and the board's, from which `kind` follows.
+    pub ends: (SocketAddr, IpAddr),
     pub ticket: Ticket,
     pub progress: Arc<Progress>,
     /// True if its last request of HTTP/1.1 has a body.
@@ -48,15 +50,15 @@ pub async fn answer(site: &Site, client: &Arc<Client>, request: Request<Incoming
     if let Some(proof) = token.and_then(|token| site.challenges.get(token)) {
         return text(StatusCode::OK, proof.clone());
     }
-    let Some(visitor) = client
-        .peer
-        .behind(&site.proxies, client.is_own_board, &head.headers)
-    else {
+    let Some(visitor) = client.peer.behind(&site.proxies, client.kind, &head.headers) else {
         return text(
             StatusCode::BAD_REQUEST,
             "The proxy's X-Forwarded-For must end with an address.\n",
         );
     };
+    if client.kind == PeerKind::Proxy {
+        client.ticket.charge(visitor.address);
+    }
     let name = authority.host().trim_end_matches('.').to_ascii_lowercase();
     let fallback = || {
         site.fallback

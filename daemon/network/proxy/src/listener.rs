@@ -7,19 +7,19 @@ use crate::linger::Lingering;
 use crate::process::RETRY_DELAY;
 use crate::site::Site;
 use crate::table::Update;
-use crate::visitor::Visitor;
+use crate::visitor::{PeerKind, Visitor};
 use admission::{Limits, Pool, Source, is_on_lan};
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use model::route::ProxyPorts;
+use model::route::{ProxyPorts, TrustedProxies};
 use parking_lot::Mutex;
 use rustls::ServerConfig;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use socket2::{Domain, SockRef, Socket, TcpKeepalive, Type};
 use std::convert::Infallible;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -27,6 +27,7 @@ use std::time::Duration;
 use std::{fmt, io};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
@@ -35,6 +36,8 @@ use tokio_util::task::TaskTracker;
 /// Clients on the LAN have a pool of their own, so that the internet can't lock them out.
 const LAN: Limits = shared(1024, 256);
 const INTERNET: Limits = shared(512, 64);
+/// A proxy opens a connection for each concurrent request. Each connection counts for its latest client, whose requests are limited.
+const PROXIES: Limits = shared(512, usize::MAX);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// For a request's head, and between two requests of HTTP/1.1.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
@@ -58,6 +61,9 @@ struct Shared {
     site: Mutex<Arc<Site>>,
     lan: Pool,
     internet: Pool,
+    proxied: Pool,
+    /// Open connections follow this, and take no more requests once their [`PeerKind`] is outdated. None during the drain.
+    proxies: watch::Sender<Option<TrustedProxies>>,
     connections: TaskTracker,
     draining: CancellationToken,
 }
@@ -74,6 +80,8 @@ impl Listeners {
             site: Mutex::default(),
             lan: Pool::new("connections from the LAN", LAN),
             internet: Pool::new("connections from the internet", INTERNET),
+            proxied: Pool::new("connections from tunnels and proxies", PROXIES),
+            proxies: watch::Sender::new(Some(TrustedProxies::default())),
             connections: TaskTracker::new(),
             draining: CancellationToken::new(),
         });
@@ -108,6 +116,9 @@ impl Listeners {
     /// Applies an update to all later requests. Returns the problems of its certificates.
     pub fn update(&self, update: Update) -> Vec<String> {
         let (site, problems) = self.shared.site().updated(update);
+        self.shared
+            .proxies
+            .send_if_modified(|old| old.replace(site.proxies.clone()).as_ref() != Some(&site.proxies));
         *self.shared.site.lock() = Arc::new(site);
         problems
     }
@@ -116,12 +127,13 @@ impl Listeners {
     pub async fn drain(self) {
         sleep(LAST_ARRIVALS).await;
         self.shared.draining.cancel();
+        self.shared.proxies.send_replace(None);
         self.shared.connections.close();
         let _ = timeout(DRAIN_TIMEOUT, self.shared.connections.wait()).await;
     }
 }
 
-fn listen(address: std::net::IpAddr) -> io::Result<TcpListener> {
+fn listen(address: IpAddr) -> io::Result<TcpListener> {
     let address = SocketAddr::new(address, 0);
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     if address.is_ipv6() {
@@ -169,14 +181,19 @@ impl Shared {
     }
 
     fn admit(&self, stream: &TcpStream, peer: SocketAddr, is_tls: bool) -> Option<Client> {
-        let address = peer.ip().to_canonical();
-        let is_on_lan = is_on_lan(address) && !self.site().proxies.named.contains(address);
-        let pool = match is_on_lan {
-            true => &self.lan,
-            false if self.site().is_public() => &self.internet,
-            false => return None,
+        let (address, local) = (peer.ip().to_canonical(), stream.local_addr().ok()?.ip());
+        let (site, ends) = (
+            self.site(),
+            (SocketAddr::new(address, peer.port()), local.to_canonical()),
+        );
+        let kind = PeerKind::of(&site.proxies, ends.0, ends.1);
+        let is_on_lan = kind != PeerKind::Proxy && is_on_lan(address);
+        let pool = match kind {
+            PeerKind::Proxy => &self.proxied,
+            _ if is_on_lan => &self.lan,
+            _ if site.is_public() => &self.internet,
+            _ => return None,
         };
-        let local = stream.local_addr().ok()?.ip();
         let ticket = pool.admit(Source::new(address, local)).ok()?;
         stream.set_nodelay(true).ok()?;
         let keepalive = TcpKeepalive::new().with_time(KEEPALIVE);
@@ -187,7 +204,8 @@ impl Shared {
                 is_on_lan,
                 is_tls,
             },
-            is_own_board: local.to_canonical().is_loopback(),
+            kind,
+            ends,
             ticket,
             progress: Arc::default(),
             may_be_uploading: AtomicBool::new(false),
@@ -213,9 +231,9 @@ impl Shared {
             }
             None => (Box::new(stream), false),
         };
-        let shared = self.clone();
+        let (shared, served) = (self.clone(), client.clone());
         let service = service_fn(move |request| {
-            let (site, client) = (shared.site(), client.clone());
+            let (site, client) = (shared.site(), served.clone());
             Box::pin(async move { Ok::<_, Infallible>(handler::answer(&site, &client, request).await) })
         });
         if is_http2 {
@@ -226,7 +244,7 @@ impl Shared {
                 .max_header_list_size(u32::try_from(BUFFER).ok()?)
                 .max_send_buf_size(BUFFER)
                 .serve_connection(TokioIo::new(stream), service);
-            self.until_drained(connection, |open| open.graceful_shutdown())
+            self.drive(connection, &client, |open| open.graceful_shutdown())
                 .await;
         } else {
             let connection = http1::Builder::new()
@@ -235,25 +253,31 @@ impl Shared {
                 .max_buf_size(BUFFER)
                 .serve_connection(TokioIo::new(stream), service)
                 .with_upgrades();
-            self.until_drained(connection, |open| open.graceful_shutdown())
+            self.drive(connection, &client, |open| open.graceful_shutdown())
                 .await;
         }
         Some(())
     }
 
     /// Drives a connection to its end. `finish` asks it to take no more requests.
-    fn until_drained<C: Future + Send + 'static>(
+    fn drive<C: Future + Send + 'static>(
         &self,
         connection: C,
+        client: &Client,
         finish: fn(Pin<&mut C>),
     ) -> Pin<Box<dyn Future<Output = ()> + Send>> {
-        let draining = self.draining.clone();
+        let (mut proxies, kind, (peer, local)) = (self.proxies.subscribe(), client.kind, client.ends);
+        let is_outdated = move |now: &Option<TrustedProxies>| {
+            now.as_ref()
+                .is_none_or(|now| PeerKind::of(now, peer, local) != kind)
+        };
         Box::pin(async move {
             let mut connection = pin!(connection);
+            let outdated = async { proxies.wait_for(is_outdated).await.is_ok() };
             tokio::select! {
                 biased;
                 _ = &mut connection => return,
-                () = draining.cancelled() => finish(connection.as_mut()),
+                _ = outdated => finish(connection.as_mut()),
             }
             connection.await;
         })

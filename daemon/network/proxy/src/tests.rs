@@ -282,6 +282,22 @@ async fn http2_is_passed_on_as_http1_and_challenges_are_answered() {
 }
 
 #[tokio::test]
+async fn a_connection_ends_when_its_peer_becomes_a_proxy() {
+    let proxy = proxy(&[("a.local", &[])]);
+    let mut client = get(&proxy, "a.local", "/").await;
+    assert_eq!(status(&mut client).await, "503");
+    let mut named = update(&[("a.local", &[])], Https::default());
+    named.proxies.named = "127.0.0.1".parse().unwrap();
+    proxy.update(named);
+    // Shorter than the timeout of an idle connection.
+    timeout(PATIENCE / 3, client.read_to_end(&mut Vec::new()))
+        .await
+        .in_time()
+        .unwrap();
+    assert_eq!(status(&mut get(&proxy, "a.local", "/").await).await, "404");
+}
+
+#[tokio::test]
 async fn a_hanging_service_does_not_stop_other_routes() {
     // Each request holds two sockets.
     let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();

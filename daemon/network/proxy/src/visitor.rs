@@ -5,6 +5,30 @@ use http::header::{HeaderMap, HeaderName};
 use model::route::TrustedProxies;
 use std::net::{IpAddr, SocketAddr};
 
+/// The kind of a connection's peer. No header has a part in it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PeerKind {
+    /// The peer asks for itself.
+    Direct,
+    /// A tunnel or a named proxy. All of its requests are the internet's.
+    Proxy,
+    /// Another program in a cluster with a tunnel, which may lead to that program. `X-Forwarded-For` costs a request the rights of the LAN.
+    Relay,
+}
+
+impl PeerKind {
+    /// Both addresses must be canonical. The packet filter leads the calls of the board's own programs to a loopback address.
+    pub fn of(proxies: &TrustedProxies, peer: SocketAddr, local: IpAddr) -> Self {
+        if proxies.is_proxy(peer, local) {
+            Self::Proxy
+        } else if proxies.relays.contains(peer.ip()) || local.is_loopback() && !proxies.relays.0.is_empty() {
+            Self::Relay
+        } else {
+            Self::Direct
+        }
+    }
+}
+
 /// The client of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Visitor {
@@ -16,11 +40,8 @@ pub struct Visitor {
 
 impl Visitor {
     /// The client for whom this peer asks. None if the peer is trusted, and its header names no address.
-    pub fn behind(self, proxies: &TrustedProxies, is_own_board: bool, headers: &HeaderMap) -> Option<Self> {
-        let may_be_tunnel =
-            proxies.tunnels.contains(self.address) || is_own_board && !proxies.tunnels.0.is_empty();
-        let is_tunnel = may_be_tunnel && headers.contains_key(X_FORWARDED_FOR);
-        if !is_tunnel && !proxies.named.contains(self.address) {
+    pub fn behind(self, proxies: &TrustedProxies, kind: PeerKind, headers: &HeaderMap) -> Option<Self> {
+        if kind == PeerKind::Direct || kind == PeerKind::Relay && !headers.contains_key(X_FORWARDED_FOR) {
             return Some(self);
         }
         // Each proxy appends its peer, so the entries before the last untrusted address are the client's own claims.
@@ -65,7 +86,11 @@ mod tests {
     fn only_trusted_proxies_name_the_client_and_never_make_it_the_lan() {
         let proxies = TrustedProxies {
             named: "192.168.1.5, 10.8.0.0/24".parse().unwrap(),
-            tunnels: "172.30.0.0/16".parse().unwrap(),
+            relays: "172.30.0.0/16".parse().unwrap(),
+            tasks: vec![model::route::TunnelTask {
+                board: "192.168.1.11".parse().ok(),
+                ..Default::default()
+            }],
         };
         for (peer, lines, expected) in [
             ("192.168.1.6", &["203.0.113.9"][..], Some(("192.168.1.6", true))),
@@ -84,6 +109,7 @@ mod tests {
                 Some(("2001:db8::1", false)),
             ),
             ("172.30.0.2", &["203.0.113.9"], Some(("203.0.113.9", false))),
+            ("192.168.1.11", &[], Some(("192.168.1.11", false))),
             ("127.0.0.1", &[], Some(("127.0.0.1", true))),
         ] {
             let lines = lines.iter().map(|line| (X_FORWARDED_FOR, line.parse().unwrap()));
@@ -95,8 +121,10 @@ mod tests {
                 is_on_lan,
                 is_tls: !is_on_lan,
             };
+            let address: IpAddr = peer.parse().unwrap();
+            let kind = PeerKind::of(&proxies, SocketAddr::new(address, 40000), address);
             assert_eq!(
-                visitor((peer, true)).behind(&proxies, peer == "127.0.0.1", &headers),
+                visitor((peer, true)).behind(&proxies, kind, &headers),
                 expected.map(visitor),
                 "{peer}: {headers:?}"
             );

@@ -1,5 +1,6 @@
 //! The label `bramble.route`: host names for a service, such as `photos` or `photos.example.org:2283`.
 
+pub use model::route::TUNNEL_LABEL;
 use model::route::{Reach, Route};
 use model::{Labels, PortConfig, PortProtocol, Service, ServiceSpec};
 use std::collections::BTreeSet;
@@ -11,8 +12,6 @@ use super::LabelOptions;
 pub const ROUTE_LABEL: &str = "bramble.route";
 /// The label that puts a sign-in before a service's routes.
 pub const SIGN_IN_LABEL: &str = "bramble.sign_in";
-/// The label of a service that passes requests from the internet on to routes.
-pub const TUNNEL_LABEL: &str = "bramble.tunnel";
 /// The maximum number of paths without a sign-in.
 const MAX_PATHS: usize = 32;
 /// The maximum number of names of a service.

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
 /// The page's usual port.
-pub(crate) const PORT: u16 = 2378;
+pub(crate) const PORT: u16 = model::route::PAGE_PORT;
 /// The age up to which nothing is asked again.
 const MAX_AGE: Duration = Duration::from_secs(30);
 

@@ -2,8 +2,10 @@
 
 use crate::terminal::table;
 use client::ApiClient;
-use model::settings::{ALL, Audience, Labelled as _, Row};
+use model::route::AddressList;
+use model::settings::{ALL, Audience, Labelled as _, Row, TRUSTED_PROXIES};
 use model::{Cluster, ClusterSpec};
+use std::io::{IsTerminal as _, stderr, stdin};
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -33,6 +35,7 @@ pub(super) fn assignment(text: &str) -> Result<(&'static str, String), String> {
 
 pub(super) async fn run(api_client: &ApiClient, changes: &[(&str, String)]) -> anyhow::Result<()> {
     if !changes.is_empty() {
+        confirm_removed_proxies(api_client, changes).await?;
         set(api_client, changes).await?;
     }
     let cluster: Cluster = api_client.get("/swarm").await?;
@@ -45,6 +48,29 @@ pub(super) async fn run(api_client: &ApiClient, changes: &[(&str, String)]) -> a
         "{}",
         table(["NAME", "VALUE", "MEANING"], rows().map(line).collect()).join("\n")
     );
+    Ok(())
+}
+
+/// A proxy that is no longer named opens every route to its clients. A script only gets the warning.
+async fn confirm_removed_proxies(api_client: &ApiClient, changes: &[(&str, String)]) -> anyhow::Result<()> {
+    let change = changes.iter().rfind(|(label, _)| *label == TRUSTED_PROXIES.label);
+    let Some(wanted) = change.and_then(|(_, value)| value.parse::<AddressList>().ok()) else {
+        return Ok(());
+    };
+    let cluster: Cluster = api_client.get("/swarm").await?;
+    let mut removed = TRUSTED_PROXIES.get(&cluster.spec).unwrap_or_default();
+    removed
+        .0
+        .retain(|old| !wanted.0.iter().any(|new| new.contains(old)));
+    if removed.0.is_empty() {
+        return Ok(());
+    }
+    eprintln!(
+        "Warning: if a proxy still runs at {removed}, its clients may reach all routes and the web page."
+    );
+    if stdin().is_terminal() && stderr().is_terminal() {
+        crate::question::confirm("Change the setting?")?;
+    }
     Ok(())
 }
 

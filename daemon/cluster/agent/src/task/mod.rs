@@ -139,6 +139,9 @@ impl Driver {
         if step != self.tried {
             (self.tries, self.tried) = (0, step);
         }
+        if step == Step::Prepare {
+            Box::pin(network_state::tunnel_is_known(&self.worker.networks, &self.task)).await;
+        }
         if step == Step::Prepare && !self.has_networks().await {
             return true;
         }
@@ -292,6 +295,7 @@ async fn runs(controller: &dyn Controller) -> bool {
 
 /// Recreates a task's container once the board has its networks, and starts it if it was running before.
 async fn make_again(worker: &WorkerState, task: &Task, controller: &dyn Controller) -> Result<(), Error> {
+    Box::pin(network_state::tunnel_is_known(&worker.networks, task)).await;
     network_state::ready(&mut worker.networks.applied(), task).await;
     let (mut renewed, mut last_error) = (false, LastMessage::default());
     let mut pauses = PAUSES.into_iter();

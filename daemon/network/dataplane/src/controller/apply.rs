@@ -57,7 +57,8 @@ impl BoardNetwork {
     /// Takes the cluster's floating address.
     pub(super) async fn set_floating(&mut self, address: Option<Ipv4Addr>) -> Result<(), Error> {
         let before = std::mem::replace(&mut self.desired.floating, address);
-        if before == address || self.desired.network_map().board_ports.is_empty() {
+        let map = self.desired.network_map();
+        if before == address || map.board_ports.is_empty() && map.routing.proxies.tasks.is_empty() {
             return Ok(());
         }
         self.filter().await

@@ -31,7 +31,7 @@ use std::{
 use dns::Names;
 use exec::{NetworkFailure, Sandbox, SandboxOptions};
 use model::network_map::NetworkMap;
-use model::route::ProxyPorts;
+use model::route::{ProxyPorts, Routing};
 use model::{Subnet, TaskId, WireguardKey};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -57,6 +57,8 @@ pub struct Network {
     /// False also if the owner has disabled IPv6.
     pub(crate) has_mesh_ipv6: bool,
     pub(crate) lan: Lan,
+    /// The part of the routing that the previous daemon has saved.
+    pub(crate) saved_routing: Arc<Routing>,
 }
 
 impl Network {
@@ -70,6 +72,7 @@ impl Network {
         let board = start::open(config).await?;
         let left: Vec<_> = board.attached().into_iter().collect();
         let saved = Arc::new(board.desired.network_map().clone());
+        let saved_routing = saved.routing.clone();
         let config = dns::Config {
             folder: board.config.run_dir().to_owned(),
             resolv_conf: board.config.resolv_conf.clone(),
@@ -91,6 +94,7 @@ impl Network {
             ipv6: bridge::has_ipv6().await,
             has_mesh_ipv6,
             lan,
+            saved_routing,
         })
     }
 

@@ -34,6 +34,20 @@ use crate::{
 /// Time in which an `nft` of a killed daemon may still be at work.
 const STALE_NFT: Duration = Duration::from_secs(3);
 
+/// systemd's control groups for services and logins, as far as they exist: nft rejects a table that names a missing group.
+async fn system_groups() -> Vec<&'static str> {
+    let mut groups = Vec::new();
+    for group in ["system.slice", "user.slice"] {
+        if tokio::fs::metadata(format!("/sys/fs/cgroup/{group}"))
+            .await
+            .is_ok()
+        {
+            groups.push(group);
+        }
+    }
+    groups
+}
+
 /// Prepares the board, and takes over the attached tasks.
 pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
     config.check()?;
@@ -42,6 +56,7 @@ pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
     let mut desired = DesiredState::new(config.bridge.clone(), config.subnet);
     desired.port_80 = config.port_80;
     desired.proxy = saved_state.proxy;
+    desired.system_groups = system_groups().await;
     let links = Links::open()?;
     let wireguard = Wireguard::open().await?;
     if wireguard.is_none() {

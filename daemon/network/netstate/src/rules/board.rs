@@ -59,6 +59,7 @@ pub fn board_table(desired: &DesiredState) -> Table {
     add_translations(&mut table, desired);
     super::proxy::add_redirects(&mut table, desired);
     add_filters(&mut table, desired);
+    super::vouching::add(&mut table, desired);
     board_ipv6::add(&mut table, desired);
     table
 }
@@ -140,7 +141,7 @@ fn add_addresses(table: &mut Table, desired: &DesiredState) {
     );
 }
 
-fn addresses(all: impl Iterator<Item = Ipv4Addr>) -> Set {
+pub(super) fn addresses(all: impl Iterator<Item = Ipv4Addr>) -> Set {
     Set::new(&[Type::Ipv4], all.map(|address| vec![address.into()]))
 }
 

@@ -202,9 +202,12 @@ pub const SECOND_TIER: [&Part; 37] = [
                 "daemon/network/proxy",
                 "daemon/spec/src/port_exposure.rs",
                 "tests/e2e/tests/outside.rs",
+                "tests/e2e/tests/visitors.rs",
+                "daemon/model/src/route/proxies.rs",
+                "daemon/network/netstate/src/rules/vouching.rs",
             ],
         ],
-        work: Work::Clusters("package(bramble-e2e) and test(/^outside::/)"),
+        work: Work::Clusters("package(bramble-e2e) and test(/^(outside|visitors)::/)"),
     },
     &Part {
         name: "e2e-guards",

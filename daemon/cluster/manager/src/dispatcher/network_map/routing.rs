@@ -2,12 +2,14 @@
 
 use super::entries::Inputs;
 use controlapi::{certificates, remote};
+use imbl::OrdSet;
 use model::https::{Certificate, HttpsSettings};
 use model::remote::RemoteAccess;
-use model::route::{AddressList, Route, Routing, TrustedProxies};
+use model::route::{AddressList, Route, Routing, TrustedProxies, TunnelTask};
 use model::settings::{ROUTES_PASSWORD, TRUSTED_PROXIES};
-use model::{BOARD_SUBNET, Hidden, Node, ServiceId, Subnet};
+use model::{BOARD_SUBNET, Hidden, Node, ServiceId, Subnet, Task};
 use state::{Kind, View};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 /// True if the routing may differ for another reason than the services' labels or the nodes' addresses.
@@ -35,13 +37,43 @@ pub(super) fn is_open_tunnel(inputs: &Inputs, id: &ServiceId) -> bool {
     }
 }
 
+/// The tasks of these services that have a node, and have not ended.
+pub(super) fn tunnel_tasks(inputs: &Inputs, tunnels: &OrdSet<ServiceId>) -> Vec<TunnelTask> {
+    let tasks = tunnels.iter().flat_map(|id| inputs.view.tasks_of_service(id));
+    let open = tasks.filter(|task| !task.status.state.is_final());
+    open.filter_map(|task| tunnel_task(inputs, task)).collect()
+}
+
+fn tunnel_task(inputs: &Inputs, task: &Task) -> Option<TunnelTask> {
+    let node = task.node_id.as_ref()?;
+    let owner = inputs.view.task(task.sandbox()).map_or(task, |owner| &**owner);
+    let on_lan = owner.held().iter().filter(|held| held.network.lan().is_some());
+    Some(TunnelTask {
+        sandbox: task.sandbox().clone(),
+        node: node.clone(),
+        board: inputs.view.node(node).and_then(|node| inputs.underlay(node)),
+        is_local: false,
+        is_on_host: owner.is_on_host(),
+        lan_addresses: on_lan.filter_map(|held| held.address().map(IpAddr::V4)).collect(),
+    })
+}
+
 /// The whole routing of a cluster whose services have these routes.
-pub(super) fn of(inputs: &Inputs, routes: Vec<Route>, has_tunnel: bool) -> Routing {
+pub(super) fn of(inputs: &Inputs, routes: Vec<Route>, has_tunnel: bool, tasks: Vec<TunnelTask>) -> Routing {
     let view = &inputs.view;
     let gateway = remote::gateway(view);
+    let proxies = TrustedProxies {
+        named: view.setting(TRUSTED_PROXIES).unwrap_or_default(),
+        relays: match has_tunnel {
+            true => own_addresses(inputs),
+            false => AddressList::default(),
+        },
+        tasks,
+    };
     // The store keeps certificates and settings that boards without routes have no use for.
     if routes.is_empty() {
         return Routing {
+            proxies,
             gateway,
             ..Routing::default()
         };
@@ -51,13 +83,7 @@ pub(super) fn of(inputs: &Inputs, routes: Vec<Route>, has_tunnel: bool) -> Routi
     Routing {
         routes: routes.map(|named| named.route).collect(),
         https: certificates::served(view),
-        proxies: TrustedProxies {
-            named: view.setting(TRUSTED_PROXIES).unwrap_or_default(),
-            tunnels: match has_tunnel {
-                true => own_addresses(inputs),
-                false => AddressList::default(),
-            },
-        },
+        proxies,
         password: view
             .setting(ROUTES_PASSWORD)
             .filter(|_| has_sign_in)
@@ -76,10 +102,17 @@ fn own_addresses(inputs: &Inputs) -> AddressList {
 /// The routing that a node gets. A route whose guard the node can't enforce is left out.
 pub(super) fn for_node(routing: &Arc<Routing>, view: &View, node: Option<&Node>) -> Arc<Routing> {
     let is_trusted = node.is_some_and(|node| node.is_trusted_by(view.cluster().map(|cluster| &**cluster)));
-    if is_trusted {
+    let is_local = |task: &TunnelTask| node.is_some_and(|node| node.id == task.node);
+    if is_trusted && !routing.proxies.tasks.iter().any(is_local) {
         return routing.clone();
     }
     let mut own = (**routing).clone();
+    for task in &mut own.proxies.tasks {
+        task.is_local = is_local(task);
+    }
+    if is_trusted {
+        return Arc::new(own);
+    }
     own.password = None;
     own.routes.retain(|route| route.sign_in.is_none());
     if let Some(gateway) = &mut own.gateway {
@@ -164,6 +197,7 @@ mod tests {
             let mut task = model::Task {
                 id: "t1".into(),
                 service_id: "gone".into(),
+                node_id: Some("n1".into()),
                 ..model::Task::default()
             };
             task.status.state = state;
@@ -175,6 +209,8 @@ mod tests {
                 ..Inputs::default()
             };
             assert_eq!(is_open_tunnel(&inputs, &"gone".into()), is_open);
+            let tasks = tunnel_tasks(&inputs, &OrdSet::unit(ServiceId::from("gone")));
+            assert_eq!(tasks.len(), usize::from(is_open));
         }
     }
 }

@@ -52,6 +52,8 @@ struct Stale {
     nodes: BTreeSet<NodeId>,
     tasks: BTreeSet<TaskId>,
     services: BTreeSet<ServiceId>,
+    /// Services whose tasks began as tunnels. A new leader knows a removed tunnel only by its tasks.
+    tunnels: BTreeSet<ServiceId>,
 }
 
 impl Topology {
@@ -146,16 +148,19 @@ impl Topology {
         next.tunnels = next
             .tunnels
             .iter()
+            .chain(&stale.tunnels)
             .filter(|id| routing::is_open_tunnel(&new, id))
             .cloned()
             .collect();
         let has_tunnel = !next.tunnels.is_empty();
+        let tunnel_tasks = routing::tunnel_tasks(&new, &next.tunnels);
         if (&next.routes, &next.tunnels) != (&self.routes, &self.tunnels)
             || routing::settings_differ(&old.view, view)
+            || tunnel_tasks != self.routing.proxies.tasks
             || has_tunnel && !stale.nodes.is_empty()
         {
             let routes = next.routes.values().flat_map(|routes| routes.iter().cloned());
-            next.routing = Arc::new(routing::of(&new, routes.collect(), has_tunnel));
+            next.routing = Arc::new(routing::of(&new, routes.collect(), has_tunnel, tunnel_tasks));
         }
         if next.hosted != self.hosted || !stale.nodes.is_empty() || view.cluster() != old.view.cluster() {
             next.board_ports = Arc::new(next.list_board_ports(&new));
@@ -294,6 +299,9 @@ impl Stale {
         let stored = stored.flat_map(|(_, before, after)| before.into_iter().chain(after));
         let reported = changed(&old.statuses, &new.statuses).filter_map(|(id, ..)| view.task(id));
         for task in stored.chain(reported) {
+            if task.began_as_tunnel() {
+                stale.tunnels.insert(task.service_id.clone());
+            }
             let is_standalone = |service: &Arc<Service>| service.standalone.is_some();
             if !task.held().is_empty()
                 || has_host_ports(task)
