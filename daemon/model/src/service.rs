@@ -297,6 +297,17 @@ pub struct RestartPolicy {
     pub window: Option<i64>,
 }
 
+impl RestartPolicy {
+    /// The same policy, with the fields that Docker always shows.
+    pub fn with_defaults(self) -> Self {
+        Self {
+            condition: Some(self.condition.unwrap_or_default()),
+            max_attempts: Some(self.max_attempts.unwrap_or(0)),
+            ..self
+        }
+    }
+}
+
 /// The condition for starting a task again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -44,10 +44,11 @@ pub fn is_dirty(service: &Service, task: &Task, node: Option<&Node>) -> bool {
     !is_same_template(&had, wanted) || !node.is_some_and(|node| fits(wanted, labels, node))
 }
 
-/// The docker command leaves out flags that are false when it sends a spec back.
+/// A spec that a client sends back lacks flags that are false, and has the defaults that the API shows.
 fn is_same_template(one: &model::TaskSpec, other: &model::TaskSpec) -> bool {
-    let without_false_flags = |template: &model::TaskSpec| {
+    let normalized = |template: &model::TaskSpec| {
         let mut template = template.clone();
+        template.restart_policy = Some(template.restart_policy.unwrap_or_default().with_defaults());
         let container = template.container_spec.iter_mut();
         for mount in container.flat_map(|container| container.mounts.iter_mut().flatten()) {
             let of_volume = mount.volume_options.as_mut().map(|options| &mut options.no_copy);
@@ -61,7 +62,7 @@ fn is_same_template(one: &model::TaskSpec, other: &model::TaskSpec) -> bool {
         }
         template
     };
-    one == other || without_false_flags(one) == without_false_flags(other)
+    one == other || normalized(one) == normalized(other)
 }
 
 fn same_container(old: &Labels, new: &Labels) -> bool {
@@ -72,4 +73,27 @@ fn ports(spec: &ServiceSpec) -> Vec<PortConfig> {
     let endpoint = spec.endpoint_spec.iter();
     let ports = endpoint.flat_map(|endpoint| endpoint.ports.iter().flatten());
     ports.map(PortConfig::with_defaults).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    #[test]
+    fn shown_defaults_of_a_restart_policy_replace_no_task() {
+        let spec = |policy: Value| -> ServiceSpec {
+            serde_json::from_value(json!({ "TaskTemplate": { "RestartPolicy": policy } })).unwrap()
+        };
+        let shown = spec(json!({ "Condition": "any", "MaxAttempts": 0 }));
+        for (stored, differs) in [
+            (json!(null), false),
+            (json!({}), false),
+            (json!({ "Condition": "any" }), false),
+            (json!({ "Condition": "none" }), true),
+            (json!({ "MaxAttempts": 1 }), true),
+        ] {
+            assert_eq!(touches_tasks(&spec(stored), &shown), differs);
+        }
+    }
 }

@@ -24,11 +24,12 @@ const NAMES: [(&str, &str); 13] = [
     ("Ulimits", "ulimits"),
 ];
 /// Values that the API or the translation sets where a file has none.
-const DEFAULTS: [(&str, &str); 4] = [
+const DEFAULTS: [(&str, &str); 5] = [
     ("Healthcheck.StartPeriod", "10m"),
     ("EndpointSpec.Mode", "vip"),
     ("Config.FailureAction", "pause"),
     ("Config.Order", "stop-first"),
+    ("RestartPolicy.MaxAttempts", "0"),
 ];
 
 /// A setting of a service that is added, changed or removed.

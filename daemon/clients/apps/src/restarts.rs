@@ -114,6 +114,21 @@ mod tests {
     }
 
     #[test]
+    fn shown_defaults_of_a_restart_policy_are_no_change() {
+        for service in [
+            json!({}),
+            json!({ "restart": "always" }),
+            json!({ "restart": "no" }),
+        ] {
+            let (mut shown, _) = planned(service.clone(), None);
+            let policy = &mut shown.task_template.restart_policy;
+            *policy = policy.take().map(model::RestartPolicy::with_defaults);
+            let changes = diff::changes(Some(&shown), &planned(service, Some(&shown)).0);
+            assert!(changes.is_empty(), "{changes:?}");
+        }
+    }
+
+    #[test]
     fn a_writer_stops_first_unless_it_shares_its_volumes() {
         for (read_only, is_shared, order) in [
             (false, "false", UpdateOrder::StopFirst),

@@ -170,6 +170,7 @@ pub fn update(
     port_ranges::of_update(&mut spec, &old.spec);
     networks::for_services(view, &spec)?;
     fill_in(&mut spec);
+    keep_restart_policy(&mut spec, &old.spec);
     keeps_identity(&old.spec, &spec)?;
     // With a rollback, the docker command sends the login for the image that is being replaced.
     let is_for_old = wanted == SpecSource::Previous && spec.registry() != old.spec.registry();
@@ -348,6 +349,14 @@ fn fill_in(spec: &mut ServiceSpec) {
     if let Some(job) = &mut spec.mode.replicated_job {
         let concurrent = *job.max_concurrent.get_or_insert(1);
         job.total_completions.get_or_insert(concurrent);
+    }
+}
+
+/// Keeps the stored policy if a client sends it back with the defaults that the API shows. The review and rollbacks compare whole specs.
+fn keep_restart_policy(spec: &mut ServiceSpec, old: &ServiceSpec) {
+    let stored = &old.task_template.restart_policy;
+    if spec.task_template.restart_policy == stored.clone().map(model::RestartPolicy::with_defaults) {
+        spec.task_template.restart_policy.clone_from(stored);
     }
 }
 

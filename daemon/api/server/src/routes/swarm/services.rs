@@ -16,8 +16,8 @@ use controlapi::PublicView;
 use controlapi::services::{ServiceRequest, SpecSource};
 use httpd::{HttpError, JsonList, Query, body};
 use model::{
-    AccessRole, Replicated, Service, ServiceId, ServiceMode, ServiceSpec, ServiceStatus, Task, TaskState,
-    Timestamp,
+    AccessRole, Replicated, RestartPolicy, Service, ServiceId, ServiceMode, ServiceSpec, ServiceStatus, Task,
+    TaskState, Timestamp,
 };
 use serde_json::{Value, json};
 
@@ -65,7 +65,7 @@ pub(crate) async fn list(
 }
 
 /// A service with the words that Docker's engine shows where a client said nothing. Without the mode of its endpoint Traefik finds no virtual
-/// address, and Ansible's module fails without a port's protocol.
+/// address, Ansible's module fails without a port's protocol, and Terraform's provider crashes on an empty restart policy.
 fn shown(mut service: Service) -> Service {
     let specs = Some(&mut service.spec).into_iter();
     for spec in specs.chain(&mut service.previous_spec) {
@@ -81,6 +81,12 @@ fn shown(mut service: Service) -> Service {
             rules.failure_action.get_or_insert_default();
             rules.order.get_or_insert_default();
         }
+        let policy = &mut spec.task_template.restart_policy;
+        *policy = policy.take().map(RestartPolicy::with_defaults);
+    }
+    // Terraform's provider reads the ports that the cluster chose only from an endpoint with a mode.
+    if let Some(endpoint) = &service.spec.endpoint_spec {
+        service.endpoint.spec.clone_from(endpoint);
     }
     service
 }
@@ -360,7 +366,9 @@ mod tests {
         let sent = r#"{"EndpointSpec":{"Ports":[{"TargetPort":80}]},"UpdateConfig":{"Parallelism":2}}"#;
         let service = Service {
             spec: spec_in(&sent.into()).unwrap(),
-            previous_spec: Some(spec_in(&r#"{"EndpointSpec":{}}"#.into()).unwrap()),
+            previous_spec: Some(
+                spec_in(&r#"{"EndpointSpec":{},"TaskTemplate":{"RestartPolicy":{}}}"#.into()).unwrap(),
+            ),
             ..Service::default()
         };
         let service = json!(shown(service));
@@ -371,6 +379,12 @@ mod tests {
             json!([{ "Protocol": "tcp", "TargetPort": 80, "PublishMode": "ingress" }])
         );
         assert_eq!(service["Spec"]["UpdateConfig"]["Order"], "stop-first");
+        assert_eq!(&service["Endpoint"]["Spec"], endpoint);
+        assert!(service["Spec"]["TaskTemplate"]["RestartPolicy"].is_null());
+        assert_eq!(
+            service["PreviousSpec"]["TaskTemplate"]["RestartPolicy"],
+            json!({ "Condition": "any", "MaxAttempts": 0 })
+        );
         assert_eq!(service["PreviousSpec"]["EndpointSpec"]["Mode"], "vip");
     }
 

@@ -1,6 +1,6 @@
 //! Services and tasks in answers: Docker lists each port of a range.
 
-use model::{Service, Task, unfold_ports};
+use model::{RestartPolicy, Service, Task, unfold_ports};
 use serde::{Serialize, Serializer};
 use std::sync::Arc;
 
@@ -26,6 +26,7 @@ impl Serialize for Unfolded<Arc<Task>> {
         if let Some(ports) = status.ports.as_mut().filter(|_| self.0.has_port_ranges()) {
             *ports = unfold_ports(ports);
         }
+        task.spec.restart_policy = task.spec.restart_policy.map(RestartPolicy::with_defaults);
         task.serialize(out)
     }
 }
