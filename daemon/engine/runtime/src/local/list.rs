@@ -128,17 +128,14 @@ impl Local {
         let this = self.clone();
         let read = run_blocking(move || {
             let described = |(record, process): (Record, Option<Process>)| {
-                let kept = container_files::load_task(&this.engine.folder(&record.id));
-                let task = kept.unwrap_or_else(|| Task {
-                    id: record.labels[TASK_LABEL].as_str().into(),
-                    ..Task::default()
-                });
-                this.describe(&record, task, process)
+                // A removal deletes the container's folder before its record.
+                let task = container_files::load_task(&this.engine.folder(&record.id))?;
+                Some(this.describe(&record, task, process))
             };
             records
                 .into_iter()
                 .zip(processes)
-                .map(described)
+                .filter_map(described)
                 .collect::<Vec<_>>()
         });
         let mut all = read.await?;

@@ -87,12 +87,17 @@ impl Local {
         let layers = self.layers(&container.id).await?;
         let devices = self.engine.volumes.mount_remote(&container.id).await?;
         let devices = devices.then(|| Devices::new(&self.engine, &container.task));
-        let rootfs = RootFs {
+        let mut rootfs = RootFs {
             layers,
             writable,
             inside: inside(container, &self.engine.config.state_dir.join("volumes")),
         };
+        let run_folder = container.folders.1.clone();
         Ok(Box::new(move || {
+            // The next start writes these files anew, so they are only offered for reading.
+            if !writable {
+                add_name_files(&mut rootfs.inside, &run_folder);
+            }
             Ok(Opened {
                 root: rootfs.open()?,
                 _lock: lock,
@@ -268,6 +273,20 @@ fn inside(container: &LocalContainer, volumes: &Path) -> Vec<InnerMount> {
     }
     all.sort_by_key(|one| one.target.components().count());
     all
+}
+
+/// Adds the files that a process would see in `/etc`, unless a user's mount covers them or a reboot has removed them.
+fn add_name_files(mounts: &mut Vec<InnerMount>, run_folder: &Path) {
+    for name in ["hosts", "hostname", "resolv.conf"] {
+        let (source, target) = (run_folder.join(name), Path::new("/etc").join(name));
+        if source.is_file() && !mounts.iter().any(|mount| target.starts_with(&mount.target)) {
+            mounts.push(InnerMount {
+                source: Source::Folder(source),
+                target,
+                writable: false,
+            });
+        }
+    }
 }
 
 fn missing<'a>(container: &'a LocalContainer, path: &'a str) -> impl Fn(io::Error) -> Error + 'a {
