@@ -78,6 +78,8 @@ pub struct SandboxOptions {
     pub places: Vec<OverlayEndpoint>,
     /// Its user put it into the board's own network too: that is its way out, also if all others are internal.
     pub in_bridge: bool,
+    /// Its user took it out of all networks, so it has no way out.
+    pub is_disconnected: bool,
     /// It needs an address that is unique in the cluster, and reaches other such containers on all boards.
     pub in_default_network: bool,
     /// Names that it alone has for others.

@@ -14,6 +14,9 @@ use serde::{Deserialize, Serialize};
 /// Longest name of a standalone container, in bytes. Services' are shorter: other tasks find them by it.
 pub const CONTAINER_NAME_LENGTH: usize = 255;
 
+/// The names of the default network in a request.
+const BRIDGE_NAMES: [&str; 3] = ["", "default", BRIDGE];
+
 /// The mark of a service that is a standalone container. Its tasks carry it too.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -61,8 +64,22 @@ impl Standalone {
             || networks.is_empty() && self.is_made_in_bridge()
     }
 
+    /// Makes an empty list of networks mean no network instead of `bridge`. Has no effect on a container without a request.
+    ///
+    /// The request then names the endpoint `none` in place of `bridge`. Earlier releases read that alike, and would drop a new field.
+    pub fn forget_implied_bridge(&mut self) {
+        if self.is_made_in_bridge()
+            && let Some(request) = &mut self.request
+        {
+            let endpoints = &mut request.networking_config.endpoints_config;
+            // The settings may have a chosen hardware address.
+            let settings = BRIDGE_NAMES.map(|name| endpoints.remove(name).flatten());
+            endpoints.insert("none".to_owned(), settings.into_iter().flatten().next());
+        }
+    }
+
     fn is_made_in_bridge(&self) -> bool {
-        let is_bridge = |name: &str| matches!(name, "" | "default" | BRIDGE);
+        let is_bridge = |name: &str| BRIDGE_NAMES.contains(&name);
         let Some(request) = &self.request else {
             return true;
         };

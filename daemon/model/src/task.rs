@@ -152,6 +152,11 @@ impl Task {
         self.is_standalone() && self.is_in_bridge()
     }
 
+    /// True of a standalone container that has left all its networks.
+    pub fn is_disconnected(&self) -> bool {
+        self.is_standalone() && self.spec.networks.as_ref().is_none_or(Vec::is_empty) && !self.is_in_bridge()
+    }
+
     /// True if its container is on the network of its board itself (`--network host`).
     pub fn is_on_host(&self) -> bool {
         let mut networks = self.spec.networks.iter().flatten();

@@ -40,7 +40,7 @@ impl Containers {
     /// not run may be in it already, and then gets the new settings.
     ///
     /// # Errors
-    /// 400 for wrong settings, 403 if the container can't be in it.
+    /// 400 for wrong settings, 403 if the container can't be in it, 503 if its board does not confirm the change.
     pub async fn connect(
         &self,
         container: &ClusterContainer,
@@ -49,19 +49,21 @@ impl Containers {
     ) -> Result<(), Error> {
         let attachment = Box::new(attachment(network, endpoint, &mut Vec::new())?);
         if !(networks_of(container).contains(&network) && self.is_stopped(container).await) {
-            return self.change(container, ContainerChange::Connect(attachment)).await;
+            return self
+                .change_networks(container, ContainerChange::Connect(attachment))
+                .await;
         }
         if PREDEFINED.contains(&network) || (attachment.aliases.is_none() && attachment.endpoint.is_none()) {
             return Ok(());
         }
-        self.change(container, ContainerChange::Reconnect(attachment))
+        self.change_networks(container, ContainerChange::Reconnect(attachment))
             .await
     }
 
-    /// True if a container is stopped, and this predefined network is its only one. Disconnecting it then changes nothing: as in
-    /// Docker, it is reconnected at the next start. Watchtower and Portainer do this when they recreate containers.
+    /// True if a container is stopped, and has this network mode: `host` or `none`. Such a container can join no other network, so
+    /// after a disconnect it starts in the same mode, as in Docker. Watchtower and Portainer do this when they recreate containers.
     pub async fn returns_to(&self, container: &ClusterContainer, network: &str) -> bool {
-        PREDEFINED.contains(&network)
+        matches!(network, "host" | "none")
             && networks_of(container) == [network]
             && self.is_stopped(container).await
     }
@@ -87,10 +89,25 @@ impl Containers {
     /// Detaches a container from a network of the cluster.
     ///
     /// # Errors
-    /// 403 if it is not in it.
+    /// 403 if it is not in it, 503 if its board does not confirm the change.
     pub async fn disconnect(&self, container: &ClusterContainer, network: &NetworkId) -> Result<(), Error> {
-        self.change(container, ContainerChange::Disconnect(network.clone()))
-            .await
+        let change = ContainerChange::Disconnect {
+            network: network.clone(),
+            is_stopped: self.is_stopped(container).await,
+        };
+        self.change_networks(container, change).await
+    }
+
+    /// Fails unless the container's board confirms the change: clients rely on the isolation, and these answers can't carry a warning.
+    async fn change_networks(
+        &self,
+        container: &ClusterContainer,
+        change: ContainerChange,
+    ) -> Result<(), Error> {
+        match self.change(container, change).await? {
+            None => Ok(()),
+            Some(unconfirmed) => Err(Error::Unavailable(unconfirmed)),
+        }
     }
 }
 
@@ -143,15 +160,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_container_that_does_not_run_may_leave_its_only_network() {
+    async fn a_stopped_container_keeps_no_network_in_use() {
         let fake = Arc::new(Fake::default());
         let containers = fake.containers();
         let web = containers.find("web").await.unwrap().unwrap();
-        assert!(!containers.returns_to(&web, "bridge").await);
         assert_eq!(containers.active_in(&"bridge".into()).await.len(), 1);
         *fake.state.lock().unwrap() = LocalState::Created;
-        assert!(containers.returns_to(&web, "bridge").await);
+        assert!(!containers.returns_to(&web, "bridge").await);
         assert!(containers.active_in(&"bridge".into()).await.is_empty());
         assert!(!containers.returns_to(&web, "none").await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_disconnect_succeeds_only_if_the_board_confirms_it() {
+        let fake = Arc::new(Fake::default());
+        let containers = fake.containers();
+        let web = containers.find("web").await.unwrap().unwrap();
+        let unconfirmed = containers.disconnect(&web, &"yard".into()).await;
+        assert!(matches!(unconfirmed, Err(Error::Unavailable(_))));
+        fake.changes.1.send_replace(2);
+        assert_eq!(containers.disconnect(&web, &"garden".into()).await, Ok(()));
     }
 }

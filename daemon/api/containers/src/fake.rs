@@ -114,6 +114,7 @@ impl Cluster for Fake {
                 self.note(&format!("rename to {name}"));
                 *self.changes.0.lock().unwrap() += 1;
             }
+            Request::ChangeContainer(..) => *self.changes.0.lock().unwrap() += 1,
             other => panic!("unexpected request: {other:?}"),
         }
         Ok(())

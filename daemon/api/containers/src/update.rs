@@ -7,7 +7,7 @@ use model::{HostConfig, StandaloneChange};
 use std::time::Duration;
 
 /// The timeout for a container's board to apply a change.
-const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Containers {
     /// Gives a container another name.
@@ -27,8 +27,10 @@ impl Containers {
             ));
         }
         check_name(name)?;
+        // Names are looked up in the store, so the new name holds even while the board is down.
         self.change(container, ContainerChange::Name(name.to_owned()))
             .await
+            .map(drop)
     }
 
     /// Changes a container's limits, and its restart policy if `names_policy`. Warnings about what has no effect.
@@ -42,28 +44,36 @@ impl Containers {
         names_policy: bool,
     ) -> Result<Vec<String>, Error> {
         let change = update(config, names_policy)?;
+        let mut warnings = usage_warnings(config, &self.boards.cgroup_version().await);
         if change != StandaloneChange::default() {
-            self.change(container, ContainerChange::Settings(Box::new(change)))
-                .await?;
+            let change = ContainerChange::Settings(Box::new(change));
+            warnings.extend(self.change(container, change).await?);
         }
-        Ok(usage_warnings(config, &self.boards.cgroup_version().await))
+        Ok(warnings)
     }
 
-    /// Changes a container, and waits until its board has taken that.
+    /// Changes a container, and waits until its board has applied the change. Returns a message for the user if the board has not.
     pub(crate) async fn change(
         &self,
         container: &ClusterContainer,
         change: ContainerChange,
-    ) -> Result<(), Error> {
+    ) -> Result<Option<String>, Error> {
         let service = container.task.service_id.clone();
         let request = Request::ChangeContainer(service, change);
         self.cluster.submit(request).await?;
-        self.wait_until_taken(&container.id).await;
-        Ok(())
+        if self.wait_until_taken(&container.id).await {
+            return Ok(None);
+        }
+        Ok(Some(format!(
+            "the change of container {name} is stored, but board {} has not confirmed it. The board applies the change as soon as \
+             it can: check with docker inspect {name}",
+            container.node.description.hostname,
+            name = container.task.name()
+        )))
     }
 
-    /// Waits briefly until a container's board has applied the last change; the board may be down.
-    pub(crate) async fn wait_until_taken(&self, id: &str) {
+    /// Waits until a container's board has applied the last change. False if the board is down or too slow.
+    pub(crate) async fn wait_until_taken(&self, id: &str) -> bool {
         let taken = async {
             let Some(container) = self.find(id).await? else {
                 return Ok(());
@@ -72,13 +82,14 @@ impl Containers {
             let status = board.container(id, container.standalone.edition).await;
             status.map(drop)
         };
-        match tokio::time::timeout(TIMEOUT, taken).await {
-            Ok(Ok(())) => {}
-            Ok(Err(error)) => {
-                tracing::warn!(container = id, %error, "a container update has not taken effect yet")
-            }
-            Err(_) => tracing::warn!(container = id, "a container update has not taken effect yet"),
-        }
+        let cause = match tokio::time::timeout(TIMEOUT, taken).await {
+            // A container that its board has yet to create gets the change with its task.
+            Ok(Ok(()) | Err(Error::NotFound(_))) => return true,
+            Ok(Err(error)) => error.to_string(),
+            Err(elapsed) => elapsed.to_string(),
+        };
+        tracing::warn!(container = id, %cause, "a container update has not taken effect yet");
+        false
     }
 }
 

@@ -129,7 +129,12 @@ pub enum ContainerChange {
     /// Replaces its settings in a network that it is in.
     Reconnect(Box<NetworkAttachmentConfig>),
     /// Disconnects it from a network.
-    Disconnect(NetworkId),
+    Disconnect {
+        /// The network's id, or the name of a predefined or removed network.
+        network: NetworkId,
+        /// Its board has said that it does not run.
+        is_stopped: bool,
+    },
 }
 
 /// How the leader commits a request.
@@ -230,8 +235,8 @@ impl Request {
                 ContainerChange::Settings(change) => standalone::change(view, &id, &change, now),
                 ContainerChange::Connect(network) => standalone::connect(view, &id, *network, now),
                 ContainerChange::Reconnect(network) => standalone::reconnect(view, &id, *network, now),
-                ContainerChange::Disconnect(network) => {
-                    standalone::disconnect(view, &id, network.as_str(), now)
+                ContainerChange::Disconnect { network, is_stopped } => {
+                    standalone::disconnect(view, &id, network.as_str(), is_stopped, now)
                 }
             },
             Self::RemoveContainer { id, volumes } => standalone::remove(view, &id, volumes),

@@ -3,7 +3,7 @@
 use super::{changed, find};
 use crate::networks::resolve;
 use model::errdefs::Error;
-use model::{BRIDGE, Network, NetworkAttachmentConfig, ServiceId, ServiceSpec, Timestamp};
+use model::{BRIDGE, Network, NetworkAttachmentConfig, ServiceId, ServiceSpec, Standalone, Timestamp};
 use state::{Transaction, View, size};
 
 /// Standalone containers may only be in networks that were made for that (`--attachable`).
@@ -107,8 +107,14 @@ pub fn reconnect(
 /// One network less.
 ///
 /// # Errors
-/// [`Error`] if it is not in that network, or would be in none.
-pub fn disconnect(view: &View, id: &ServiceId, network: &str, now: Timestamp) -> Result<Transaction, Error> {
+/// [`Error`] if it is not in that network, or runs in `bridge` alone.
+pub fn disconnect(
+    view: &View,
+    id: &ServiceId,
+    network: &str,
+    is_stopped: bool,
+    now: Timestamp,
+) -> Result<Transaction, Error> {
     let (mut service, mut standalone) = find(view, id)?;
     let lost = standalone.lost_networks.len();
     standalone.lost_networks.retain(|lost| lost != network);
@@ -116,22 +122,35 @@ pub fn disconnect(view: &View, id: &ServiceId, network: &str, now: Timestamp) ->
         return Ok(changed(service, standalone, now));
     }
     let all = service.spec.task_template.networks.get_or_insert_default();
-    if network == BRIDGE && all.iter().all(|config| config.target() == BRIDGE) {
+    let is_connected = match network {
+        BRIDGE => standalone.is_in_bridge(all),
+        _ => all.iter().any(|config| config.target() == network),
+    };
+    if !is_connected {
+        // Docker has both wordings, and Terraform's provider matches the first.
+        let noun = if is_stopped { "the network" } else { "network" };
+        return Err(Error::Forbidden(format!(
+            "container {} is not connected to {noun} {}",
+            service.spec.name,
+            network_name(view, network)
+        )));
+    }
+    leave(all, &mut standalone, network);
+    if network == BRIDGE && all.is_empty() && (!is_stopped || standalone.is_in_bridge(all)) {
         return Err(Error::Forbidden(format!(
             "container {} has no other network than {BRIDGE}: connect it to another one first",
             service.spec.name
         )));
     }
-    let before = all.len();
-    all.retain(|config| config.target() != network);
-    if all.len() == before {
-        return Err(Error::Forbidden(format!(
-            "container {} is not connected to network {}",
-            service.spec.name,
-            network_name(view, network)
-        )));
-    }
     Ok(changed(service, standalone, now))
+}
+
+/// Removes a network from a container's list. A container that leaves its last network must not fall back into `bridge`.
+fn leave(all: &mut Vec<NetworkAttachmentConfig>, standalone: &mut Standalone, network: &str) {
+    all.retain(|config| config.target() != network);
+    if all.is_empty() {
+        standalone.forget_implied_bridge();
+    }
 }
 
 /// Containers are taken out of a network in steps of so many bytes: they may be more than a transaction holds.
@@ -150,7 +169,7 @@ pub(crate) fn lose_network(view: &View, network: &Network, transaction: &mut Tra
         };
         let mut service = (**service).clone();
         let all = service.spec.task_template.networks.get_or_insert_default();
-        all.retain(|config| !is_it(config));
+        leave(all, &mut standalone, network.id.as_str());
         standalone.lost_networks.push(network.spec.name.clone());
         standalone.edition += 1;
         service.standalone = Some(standalone);

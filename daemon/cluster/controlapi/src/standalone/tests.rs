@@ -140,10 +140,10 @@ fn each_change_is_another_edition() {
     assert_eq!(service.standalone.as_ref().unwrap().edition, 2);
     assert_eq!(networks_of(&view, &id), ["bridge", "open-id"]);
     let view = view
-        .apply(5, &disconnect(&view, &id, "open-id", now).unwrap())
+        .apply(5, &disconnect(&view, &id, "open-id", false, now).unwrap())
         .unwrap();
     assert_eq!(networks_of(&view, &id), ["bridge"]);
-    let refused = disconnect(&view, &id, "open-id", now).unwrap_err();
+    let refused = disconnect(&view, &id, "open-id", false, now).unwrap_err();
     assert_eq!(
         refused.to_string(),
         "container c2 is not connected to network open"
@@ -162,7 +162,7 @@ fn a_container_keeps_the_name_of_a_network_that_was_removed() {
     };
     assert_eq!(lost(&view), ["open"]);
     assert!(networks_of(&view, &id).is_empty());
-    let taken_out = disconnect(&view, &id, "open", now).unwrap();
+    let taken_out = disconnect(&view, &id, "open", false, now).unwrap();
     assert!(lost(&view.apply(4, &taken_out).unwrap()).is_empty());
 }
 
@@ -195,7 +195,9 @@ fn networks_of(view: &View, id: &ServiceId) -> Vec<String> {
 fn a_container_leaves_its_boards_network_for_another_one() {
     let now = Timestamp::UNIX_EPOCH;
     let (view, id) = run(&cluster(), "c1", &[]).unwrap();
-    let refused = disconnect(&view, &id, "bridge", now).unwrap_err().to_string();
+    let refused = disconnect(&view, &id, "bridge", false, now)
+        .unwrap_err()
+        .to_string();
     assert!(refused.contains("no other network than bridge"), "{refused}");
     let again = connect(&view, &id, config("bridge"), now).unwrap_err();
     assert_eq!(
@@ -206,13 +208,44 @@ fn a_container_leaves_its_boards_network_for_another_one() {
         .apply(3, &connect(&view, &id, config("open"), now).unwrap())
         .unwrap();
     let view = view
-        .apply(4, &disconnect(&view, &id, "bridge", now).unwrap())
+        .apply(4, &disconnect(&view, &id, "bridge", false, now).unwrap())
         .unwrap();
     assert_eq!(networks_of(&view, &id), ["open-id"]);
     let view = view
         .apply(5, &connect(&view, &id, config("bridge"), now).unwrap())
         .unwrap();
     assert_eq!(networks_of(&view, &id), ["open-id", "bridge"]);
+}
+
+/// The requests of Terraform's provider, and then a disconnect from the last network.
+#[test]
+fn a_container_that_has_left_bridge_stays_out_of_it() {
+    let now = Timestamp::UNIX_EPOCH;
+    for endpoint in [None, Some("default"), Some("bridge")] {
+        let (view, id) = run(&cluster(), "c1", &[]).unwrap();
+        let mut request = model::CreateRequest::default();
+        let named = &mut request.networking_config.endpoints_config;
+        named.extend(endpoint.map(|name| (name.to_owned(), None)));
+        let mut service = (**view.service(&id).unwrap()).clone();
+        service.standalone.as_mut().unwrap().request = Some(Box::new(request));
+        let created = view.apply(3, Transaction::new().update(service)).unwrap();
+        let leave = |view: &View, network: &str| {
+            let left = disconnect(view, &id, network, true, now).unwrap();
+            view.apply(view.index() + 1, &left).unwrap()
+        };
+        let join = |view: &View| {
+            let joined = connect(view, &id, config("open"), now).unwrap();
+            view.apply(view.index() + 1, &joined).unwrap()
+        };
+        for moved in [join(&leave(&created, "bridge")), leave(&join(&created), "bridge")] {
+            assert_eq!(networks_of(&moved, &id), ["open-id"]);
+            let refused = disconnect(&leave(&moved, "open-id"), &id, "bridge", true, now);
+            assert_eq!(
+                refused.unwrap_err().to_string(),
+                "container c1 is not connected to the network bridge"
+            );
+        }
+    }
 }
 
 /// So Watchtower makes a container anew that was moved from its board's network to another one.
@@ -226,7 +259,7 @@ fn a_container_that_was_made_in_another_network_comes_back_to_that_alone() {
     let mut service = (**view.service(&id).unwrap()).clone();
     service.standalone.as_mut().unwrap().request = Some(Box::new(request));
     let view = view.apply(3, Transaction::new().update(service)).unwrap();
-    let taken_out = disconnect(&view, &id, "open-id", now).unwrap();
+    let taken_out = disconnect(&view, &id, "open-id", false, now).unwrap();
     let view = view.apply(4, &taken_out).unwrap();
     let view = view
         .apply(5, &connect(&view, &id, config("open"), now).unwrap())

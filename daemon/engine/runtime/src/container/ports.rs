@@ -188,6 +188,7 @@ impl Container {
             host_ports,
             places: self.places(),
             in_bridge: self.task.is_in_bridge(),
+            is_disconnected: self.task.is_disconnected(),
             in_default_network: self.task.is_in_default_network(),
             hostname: oci::name_of(container, &self.id),
             resolvers: oci::resolvers(container)?,

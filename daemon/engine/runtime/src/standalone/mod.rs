@@ -134,6 +134,13 @@ impl Controller for StandaloneController {
         let _lock = process.lock.lock().await;
         let container = process.container();
         let runs = container.process().await?.is_some();
+        // Limits apply before the change is confirmed, but a limit that the kernel refuses must not block a disconnect.
+        let limits = |task: &Task| (task.spec.resources.clone(), task.host_config().cloned());
+        let limited = if runs && limits(&before) != limits(task) {
+            container.update_limits().await
+        } else {
+            Ok(())
+        };
         if runs {
             container.attach().await?;
             container.keep_addresses().await?;
@@ -145,10 +152,7 @@ impl Controller for StandaloneController {
         if runs {
             container.defer_end().await?;
         }
-        let limits = |task: &Task| (task.spec.resources.clone(), task.host_config().cloned());
-        if runs && limits(&before) != limits(task) {
-            container.update_limits().await?;
-        }
+        limited?;
         self.task.lock().confirm(&process.task);
         Ok(())
     }

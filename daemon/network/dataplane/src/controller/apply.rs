@@ -67,9 +67,8 @@ impl BoardNetwork {
     /// True if the kernel can be assumed to have what was applied last.
     fn is_trusted(&self) -> bool {
         let mut attachments = self.desired.attachments().iter();
-        let lacks_rules = attachments.any(|(id, attachment)| {
-            !attachment.local_endpoints.is_empty() && !self.applied_task_rules.contains_key(id)
-        });
+        let lacks_rules = attachments
+            .any(|(id, attachment)| attachment.has_own_rules() && !self.applied_task_rules.contains_key(id));
         let is_recent = self.reconciled.is_some_and(|at| at.elapsed() < TRUSTED);
         is_recent && !lacks_rules && self.readdressed.is_empty()
     }

@@ -196,11 +196,8 @@ impl BoardNetwork {
     async fn connect_overlays(&mut self, attaching: &mut [Attaching]) {
         let attachments = self.desired.attachments();
         let connected = attaching.iter().filter(|one| one.failed.is_none());
-        let connected = connected.filter(|one| {
-            attachments
-                .get(&one.id)
-                .is_some_and(|attachment| !attachment.local_endpoints.is_empty())
-        });
+        let connected =
+            connected.filter(|one| attachments.get(&one.id).is_some_and(Attachment::has_own_rules));
         let ids: Vec<TaskId> = connected.map(|one| one.id.clone()).collect();
         if ids.is_empty() {
             return;
@@ -247,11 +244,11 @@ impl BoardNetwork {
         local_endpoints
     }
 
-    /// Removes the rules inside tasks that are no longer in any cluster network.
+    /// Removes the rules inside tasks that no longer need any.
     async fn remove_old_task_rules(&mut self, attaching: &[Attaching]) {
         for one in attaching.iter().filter(|one| one.failed.is_none()) {
             let attachment = self.desired.attachments().get(&one.id);
-            let bare = attachment.is_some_and(|attachment| attachment.local_endpoints.is_empty());
+            let bare = attachment.is_some_and(|attachment| !attachment.has_own_rules());
             if bare && self.applied_task_rules.contains_key(&one.id) {
                 match self.remove_task_rules(&one.id).await {
                     Ok(()) => drop(self.applied_task_rules.remove(&one.id)),

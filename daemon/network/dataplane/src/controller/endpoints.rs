@@ -31,7 +31,7 @@ impl BoardNetwork {
         };
         let attachments = self.desired.attachments().iter();
         let loose: Vec<(&TaskId, &Attachment)> = attachments
-            .filter(|(_, attachment)| !attachment.is_detaching && !attachment.local_endpoints.is_empty())
+            .filter(|(_, attachment)| !attachment.is_detaching && attachment.has_own_rules())
             .filter(|(id, attachment)| {
                 let whole = attachment
                     .local_endpoints

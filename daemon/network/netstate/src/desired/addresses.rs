@@ -32,9 +32,14 @@ impl Attachment {
         std::iter::once(self.address).chain(self.second_address)
     }
 
+    /// True if its namespace needs a packet filter: it is in a network of the cluster, or has left all networks.
+    pub fn has_own_rules(&self) -> bool {
+        !self.local_endpoints.is_empty() || self.internal_only
+    }
+
     /// True if it uses the board's bridge only as its way out, and must not meet other tasks there.
     pub fn is_isolated(&self) -> bool {
-        !self.local_endpoints.is_empty() && !self.in_default_network
+        self.has_own_rules() && !self.in_default_network
     }
 }
 

@@ -112,8 +112,12 @@ impl DesiredState {
                 }
             }
             attachment.internal_only = !attachment.in_bridge
-                && internal_only(&self.network_map, &attachment.local_endpoints)
-                    .unwrap_or(attachment.internal_only);
+                && internal_only(
+                    &self.network_map,
+                    &attachment.local_endpoints,
+                    attachment.internal_only,
+                )
+                .unwrap_or(attachment.internal_only);
         }
         scope
     }
@@ -170,7 +174,7 @@ impl DesiredState {
             local_endpoints.push(local_endpoint);
         }
         let internal_only = !options.in_bridge
-            && internal_only(&self.network_map, &local_endpoints)
+            && internal_only(&self.network_map, &local_endpoints, options.is_disconnected)
                 .unwrap_or_else(|| before.is_some_and(|b| b.internal_only));
         Ok((local_endpoints, internal_only))
     }
@@ -238,8 +242,12 @@ fn renumbered(network_map: &NetworkMap, task: &TaskId, local_endpoint: LocalEndp
 }
 
 /// True if a task with these endpoints has no external connectivity, as all its networks are internal. The ingress network does not
-/// count, because its replies are routed separately. `None` if a network is unknown.
-fn internal_only(network_map: &NetworkMap, local_endpoints: &[LocalEndpoint]) -> Option<bool> {
+/// count, because its replies are routed separately. `None` if a network is unknown; `without_networks` for a task in no network.
+fn internal_only(
+    network_map: &NetworkMap,
+    local_endpoints: &[LocalEndpoint],
+    without_networks: bool,
+) -> Option<bool> {
     let of = |local_endpoint: &LocalEndpoint| {
         network_map
             .networks
@@ -248,5 +256,5 @@ fn internal_only(network_map: &NetworkMap, local_endpoints: &[LocalEndpoint]) ->
     };
     let overlays: Vec<&Overlay> = local_endpoints.iter().map(of).collect::<Option<_>>()?;
     let mut own = overlays.iter().filter(|overlay| !overlay.ingress).peekable();
-    Some(own.peek().is_some() && own.all(|overlay| overlay.internal))
+    Some((without_networks || own.peek().is_some()) && own.all(|overlay| overlay.internal))
 }

@@ -37,9 +37,9 @@ pub struct TaskRules {
     pub twin_routes: PolicyRoutes,
 }
 
-/// The rules to be in force in a task's namespace; none for one that is in no network of the cluster.
+/// The rules to be in force in a task's namespace; none for a task that needs no rules.
 pub fn task_rules(desired: &DesiredState, attachment: &Attachment) -> Option<TaskRules> {
-    if attachment.local_endpoints.is_empty() {
+    if !attachment.has_own_rules() {
         return None;
     }
     let policy_routes = PolicyRoutes::of(desired, attachment);

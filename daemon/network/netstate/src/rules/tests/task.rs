@@ -199,3 +199,21 @@ fn a_task_of_internal_networks_and_bridge_has_a_way_out() {
     desired.apply(&network_map);
     assert!(!desired.attachments()["a"].internal_only);
 }
+
+#[test]
+fn a_task_that_has_left_all_networks_is_closed_until_it_joins_one() {
+    let (mut desired, network_map) = applied(true);
+    for is_disconnected in [true, false] {
+        let sandbox = SandboxOptions {
+            is_disconnected,
+            in_bridge: !is_disconnected,
+            ..options("a", &[])
+        };
+        desired.add_task(&sandbox).unwrap();
+        desired.apply(&network_map);
+        let attachment = &desired.attachments()["a"];
+        assert_eq!(attachment.internal_only, is_disconnected);
+        assert_eq!(attachment.is_isolated(), is_disconnected);
+        assert_eq!(task_rules(&desired, attachment).is_some(), is_disconnected);
+    }
+}
