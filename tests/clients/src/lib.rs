@@ -1,6 +1,6 @@
 //! Clients of other projects, run against clusters of the lab.
 //!
-//! Each is fetched by ordinary means (Debian's packages, PyPI) at a fixed version, and kept below `target/lab/tools`.
+//! Each is fetched by ordinary means (Debian's packages, PyPI, conda-forge) at a fixed version, and kept below `target/lab/tools`.
 
 pub mod buildkit;
 pub mod expected;

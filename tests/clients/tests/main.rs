@@ -6,6 +6,7 @@ mod compose;
 mod docker_py;
 mod docker_releases;
 mod manual;
+mod opentofu;
 mod prometheus;
 
 use anyhow::Result;

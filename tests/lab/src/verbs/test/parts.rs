@@ -167,7 +167,7 @@ const RELEASE_BUILD: Part = Part {
 pub const SECOND_TIER: [&Part; 37] = [
     &Part {
         name: "clients",
-        covers: "docker-py, Ansible, Compose, buildx and Prometheus",
+        covers: "docker-py, Ansible, OpenTofu, Compose, buildx and Prometheus",
         minutes: 6,
         needs: &[&BUILD],
         paths: &[&["daemon/api", "daemon/engine", "tests/clients"]],
