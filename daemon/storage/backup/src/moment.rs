@@ -23,6 +23,7 @@ use std::rc::Rc;
 /// The captures before a pause. They end earlier with a short capture, or once they no longer get shorter.
 const MAX_ROUNDS: usize = 5;
 const SHORT_ROUND: SignedDuration = SignedDuration::from_millis(200);
+const SHORT_WRITEBACK: SignedDuration = SignedDuration::from_millis(20);
 /// The first pause ends early rather than copy more bytes of whole files, as when an idle database has just got its first write.
 const FIRST_PAUSE_ALLOWANCE: u64 = 128 << 20;
 /// A capture before the pause uploads instead of copying more bytes of whole files.
@@ -75,8 +76,8 @@ impl Moment {
     /// # Errors
     /// If the repository can't be written.
     pub fn catch_up(&mut self) -> Result<Vec<String>, Error> {
-        let taken = self.sync_and_take_changes();
-        for (part, changes) in self.parts.iter_mut().flatten().zip(&taken) {
+        let mut taken = self.sync_and_take_changes();
+        for (part, changes) in self.parts.iter_mut().flatten().zip(&mut taken) {
             part.catch_up(&mut self.store, changes)?;
         }
         let open = writable_inodes();
@@ -96,20 +97,34 @@ impl Moment {
     pub fn prepare(&mut self) -> Result<(), Error> {
         let mut last = SignedDuration::MAX;
         for _ in 0..MAX_ROUNDS {
-            let taken = self.sync_and_take_changes();
             let begun = Timestamp::now();
+            let taken = self.sync_and_take_changes();
+            self.write_back();
             for (part, changes) in self.parts.iter_mut().flatten().zip(&taken) {
                 if part.capture(changes, ROUND_ALLOWANCE).is_err() {
                     part.store_pending(&mut self.store)?;
+                    // The changes during a long upload must not be left for the pause.
+                    last = SignedDuration::MAX;
                 }
             }
-            let took = Timestamp::now().duration_since(begun);
-            if took < SHORT_ROUND || took + took / 4 > last {
+            if has_converged(begun, &mut last, SHORT_ROUND) {
                 break;
             }
-            last = took;
         }
+        self.write_back();
         Ok(())
+    }
+
+    /// Leaves few dirty pages. The kernel reports a dirty page as its whole folio, of up to 2 MiB, but a written block exactly.
+    fn write_back(&self) {
+        let mut last = SignedDuration::MAX;
+        for _ in 0..MAX_ROUNDS {
+            let begun = Timestamp::now();
+            self.parts.iter().flatten().for_each(Part::write_back);
+            if has_converged(begun, &mut last, SHORT_WRITEBACK) {
+                break;
+            }
+        }
     }
 
     fn sync_and_take_changes(&mut self) -> Vec<Selection> {
@@ -186,7 +201,7 @@ impl Moment {
     pub fn finish(mut self, reasons: &[String]) -> Result<Vec<Saved>, Error> {
         self.store()?;
         let finish = |part: &Result<Part, String>| match part {
-            Ok(part) => part.finish(&self.opened, reasons),
+            Ok(part) => part.finish(&self.opened, &mut self.store, reasons),
             Err(problem) => Ok(Saved {
                 problems: vec![problem.clone()],
                 ..Saved::default()
@@ -196,9 +211,15 @@ impl Moment {
     }
 
     #[cfg(test)]
-    pub(crate) fn spool(&mut self) -> &mut crate::save::spool::Spool {
-        &mut self.parts[0].as_mut().unwrap().spool
+    pub(crate) fn part(&mut self) -> &mut Part {
+        self.parts[0].as_mut().unwrap()
     }
+}
+
+/// True if the round that ends now was short, or hardly shorter than the `last` round, whose duration is then replaced.
+fn has_converged(begun: Timestamp, last: &mut SignedDuration, short: SignedDuration) -> bool {
+    let took = Timestamp::now().duration_since(begun);
+    took + took / 4 > std::mem::replace(last, took) || took < short
 }
 
 fn explain(failure: &NotCaptured, saving: &Saving) -> String {

@@ -74,10 +74,12 @@ pub struct Saved {
     pub problems: Vec<String>,
 }
 
-/// The numbers of [`Saved`].
+/// The numbers of a snapshot's summary.
 #[derive(Clone, Copy, Default)]
 struct Totals {
     files: u64,
+    new_files: u64,
+    changed_files: u64,
     bytes: u64,
     added: u64,
 }
@@ -154,6 +156,8 @@ impl Opened {
             Vec::new(),
             Totals {
                 files: 1,
+                new_files: 1,
+                changed_files: 0,
                 bytes,
                 added,
             },
@@ -176,8 +180,17 @@ impl Opened {
         marks
             .chain(saving.tags.iter().cloned())
             .for_each(|tag| snapshot.tags.add(tag));
-        let Totals { files, bytes, added } = totals;
+        let Totals {
+            files,
+            new_files,
+            changed_files,
+            bytes,
+            added,
+        } = totals;
         let summary = snapshot.summary.get_or_insert_default();
+        summary.files_new = new_files;
+        summary.files_changed = changed_files;
+        summary.files_unmodified = files.saturating_sub(new_files + changed_files);
         summary.total_files_processed = files;
         summary.total_bytes_processed = bytes;
         summary.data_added_packed = added;

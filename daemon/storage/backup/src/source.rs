@@ -124,7 +124,13 @@ impl Source {
 
     /// A write through a mapping gives its file a newer time only if the page was on the card before.
     pub fn sync(&mut self) -> Result<()> {
-        let (begun, device) = (Timestamp::now(), self.opened.metadata()?.dev());
+        let begun = Timestamp::now();
+        self.write_back().map(|()| self.synced = begun)
+    }
+
+    /// Syncs without advancing the time from which changes are searched.
+    pub fn write_back(&self) -> Result<()> {
+        let device = self.opened.metadata()?.dev();
         for path in self.names.iter().map(|name| self.folder.join(name)) {
             if path
                 .symlink_metadata()
@@ -133,7 +139,7 @@ impl Source {
                 sync(&path)?;
             }
         }
-        sync(&self.folder).map(|()| self.synced = begun)
+        sync(&self.folder)
     }
 
     /// Notes a problem with an entry.

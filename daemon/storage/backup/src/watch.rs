@@ -112,7 +112,8 @@ struct Pending {
     entries: BTreeMap<PathBuf, (Change, Identity)>,
     inodes: Inodes,
     /// Changed folders that were not added yet. A pass reads a folder's attributes before it adds the folder.
-    unknown_folders: HashSet<FolderKey>,
+    /// The set has a fixed size, because the folders of all other programs on the file system end up here too.
+    unknown_folders: Inodes,
 }
 
 #[derive(Default)]
@@ -158,6 +159,8 @@ impl Watch {
         let weak = Arc::downgrade(&state);
         // Without the thread, a busy volume overflows the queue, which is noticed.
         let _ = std::thread::Builder::new().spawn(move || {
+            // The job's other threads must not starve this thread.
+            let _ = rustix::process::setpriority_process(None, 0);
             while weak.upgrade().map(|state| state.lock().drain()).is_some() {
                 std::thread::park_timeout(DRAIN_INTERVAL);
             }
@@ -171,7 +174,7 @@ impl Watch {
         let path = state.root.join(below);
         let id = match state.notifiers.as_mut()?.add(&path) {
             Ok(key) => {
-                if state.pending.unknown_folders.remove(&key) {
+                if state.pending.unknown_folders.may_contain(key) && state.folders.id(key).is_none() {
                     state.note_entry(below.to_owned(), Change::Entry, Identity::Reported);
                 }
                 state.folders.add(key, below)
@@ -241,7 +244,7 @@ impl State {
     }
 
     fn note(&mut self, event: Event<'_>) {
-        let is_full = self.pending.entries.len().max(self.pending.unknown_folders.len()) >= MAX_CHANGES;
+        let is_full = self.pending.entries.len() >= MAX_CHANGES;
         match event {
             Event::File(inode) => self.pending.inodes.add(inode.into()),
             Event::Name {
@@ -256,9 +259,7 @@ impl State {
             }
             Event::Folder(folder) if !is_full => match self.folders.id(folder) {
                 Some(id) => self.note_entry(self.folders.path(id), Change::Entry, Identity::Reported),
-                None => {
-                    self.pending.unknown_folders.insert(folder);
-                }
+                None => self.pending.unknown_folders.add(folder),
             },
             _ => self.has_lost_events = true,
         }

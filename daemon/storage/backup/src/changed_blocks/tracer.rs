@@ -52,6 +52,8 @@ impl Tracer {
         }));
         let weak = Arc::downgrade(&state);
         let thread = std::thread::Builder::new().spawn(move || {
+            // The job's other threads must not starve this thread.
+            let _ = rustix::process::setpriority_process(None, 0);
             while weak.upgrade().map(|state| state.lock().drain()).is_some() {
                 std::thread::park_timeout(DRAIN_INTERVAL);
             }

@@ -26,6 +26,9 @@ const MIN_BLOCK: u64 = 8 << 10;
 const MAX_BLOCK: u64 = 1 << 20;
 /// A larger file gets larger blocks.
 const BLOCKS_PER_FILE: u64 = 32 << 10;
+/// The bytes of stored chunks that are downloaded together, and the number of chunks among which they are chosen.
+const DOWNLOAD_SIZE: u64 = 12 << 20;
+const LOOKAHEAD: usize = 64;
 
 /// A file's device and inode.
 pub(super) type FileId = (u64, u64);
@@ -200,6 +203,25 @@ impl Version {
         Ok(bytes)
     }
 
+    /// The chunk that has this byte, and the next patched chunks whose other blocks the live file no longer has.
+    fn to_download(&self, at: u64) -> Vec<Id> {
+        let first = self.chunks.partition_point(|chunk| chunk.range.end <= at);
+        let is_lost =
+            |block: Range<u64>| !self.patches.contains_key(&block.start) && self.has_changed(&block);
+        let (mut ids, mut size) = (Vec::new(), 0);
+        for chunk in self.chunks.iter().skip(first).take(LOOKAHEAD) {
+            let is_patched = self.patches.range(chunk.range.clone()).next().is_some();
+            if ids.is_empty() || is_patched && self.blocks(chunk.range.clone()).any(is_lost) {
+                size += chunk.range.end - chunk.range.start;
+                if size > DOWNLOAD_SIZE {
+                    break;
+                }
+                ids.push(chunk.id);
+            }
+        }
+        ids
+    }
+
     /// The stored chunk that begins here, if the chunker would cut the same chunk again.
     fn reusable(&self, at: u64, is_live: bool) -> Option<&Chunk> {
         let chunk = self.chunk_at(at).filter(|chunk| chunk.range.start == at)?;
@@ -215,7 +237,7 @@ impl Version {
     /// Stores this version, or the live file, and makes that the stored version.
     fn store(&mut self, store: &mut Store, is_live: bool) -> Result<(Vec<DataId>, u64), Failure> {
         let (mut chunks, mut buffer, mut at) = (Vec::new(), Vec::new(), 0);
-        let mut downloaded: Option<(Id, Vec<u8>)> = None;
+        let mut downloaded: BTreeMap<Id, Vec<u8>> = BTreeMap::new();
         while at < self.size {
             if let Some(chunk) = self.reusable(at, is_live) {
                 store.advance(chunk.range.end - at);
@@ -230,10 +252,13 @@ impl Version {
                     return Ok(read_piece(&self.file, &mut next, self.size)?);
                 }
                 let bytes = self.read(next, |id, range| {
-                    if downloaded.as_ref().is_none_or(|(last, _)| *last != id) {
-                        downloaded = blobs.read(BlobType::Data, id)?.map(|content| (id, content));
+                    if !downloaded.contains_key(&id) {
+                        let mut wanted = self.to_download(next);
+                        downloaded.retain(|id, _| wanted.contains(id));
+                        wanted.retain(|id| !downloaded.contains_key(id));
+                        downloaded.extend(blobs.read(BlobType::Data, wanted)?);
                     }
-                    let block = downloaded.as_ref().and_then(|(_, content)| content.get(range));
+                    let block = downloaded.get(&id).and_then(|content| content.get(range));
                     Ok(block.ok_or_else(missing_block)?.to_vec())
                 })?;
                 next += bytes.len() as u64;

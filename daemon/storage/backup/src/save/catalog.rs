@@ -4,6 +4,7 @@ use super::packer::Packer;
 use crate::blobs::unseal;
 use crate::cipher::{Cipher, id_of};
 use crate::error::Error;
+use crate::parallel;
 use crate::repository::Opened;
 use crate::storage::Storage;
 use crate::trees;
@@ -145,30 +146,36 @@ impl Catalog {
         }
     }
 
-    /// A blob's content; none if the blob is missing or damaged.
-    pub fn read(&mut self, kind: BlobType, id: Id) -> Result<Option<Vec<u8>>, Error> {
-        let Some(at) = self.index.find(&(kind, id)) else {
-            return Ok(None);
+    /// Reads a few blobs concurrently. Missing and damaged blobs are left out.
+    pub fn read(&mut self, kind: BlobType, ids: Vec<Id>) -> Result<BTreeMap<Id, Vec<u8>>, Error> {
+        let (index, storage, cipher) = (&self.index, &self.storage, &self.cipher);
+        let fetch = |id: Id| -> Option<Vec<u8>> {
+            let at = index.find(&(kind, id))?;
+            let (pack, is_tree) = (index.packs.get(at.pack as usize)?, kind == BlobType::Tree);
+            let sealed = storage
+                .read_partial(FileType::Pack, pack, is_tree, at.offset, at.length)
+                .ok()?;
+            unseal(cipher, &sealed, at.uncompressed).filter(|plain| id_of(plain) == id)
         };
-        let (pack, is_tree) = (self.index.packs[at.pack as usize], kind == BlobType::Tree);
-        let sealed = self
-            .storage
-            .read_partial(FileType::Pack, &pack, is_tree, at.offset, at.length);
-        let plain = sealed
-            .ok()
-            .and_then(|sealed| unseal(&self.cipher, &sealed, at.uncompressed));
-        let plain = plain.filter(|plain| id_of(plain) == id);
-        if plain.is_none() {
-            self.storage.tolerate()?;
-            self.damaged.insert((kind, id));
+        let fetched = parallel::map(ids, parallel::SMALL_REQUESTS, |id| {
+            Ok::<_, Error>((id, fetch(id)))
+        })?;
+        let mut blobs = BTreeMap::new();
+        for (id, plain) in fetched {
+            if let Some(plain) = plain {
+                blobs.insert(id, plain);
+            } else {
+                self.storage.tolerate()?;
+                self.damaged.insert((kind, id));
+            }
         }
-        Ok(plain)
+        Ok(blobs)
     }
 
     /// A tree's nodes; none if there is no readable tree.
     pub fn nodes(&mut self, tree: Option<TreeId>) -> Result<Option<Vec<Node>>, Error> {
         let Some(tree) = tree else { return Ok(None) };
-        let plain = self.read(BlobType::Tree, *tree)?;
+        let plain = self.read(BlobType::Tree, vec![*tree])?.into_values().next();
         Ok(plain
             .and_then(|plain| trees::parse(&plain))
             .map(|tree| tree.nodes))

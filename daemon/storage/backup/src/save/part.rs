@@ -32,6 +32,7 @@ pub(crate) struct Part {
     busy: BusyFiles,
     begun: Timestamp,
     snapshot: SnapshotFile,
+    parent_tree: Option<TreeId>,
     tree: Option<TreeId>,
     totals: Totals,
     /// The entries that are outdated in the tree.
@@ -63,6 +64,7 @@ impl Part {
             snapshot: saving.new_snapshot(),
             busy: BusyFiles::new(),
             begun: Timestamp::now(),
+            parent_tree: None,
             tree: None,
             totals: Totals::default(),
             pending: Selection::all().clone(),
@@ -85,6 +87,7 @@ impl Part {
         self.snapshot.parents = parents.iter().map(|parent| parent.id).collect();
         self.snapshot.parent = self.snapshot.parents.first().copied();
         self.tree = store.descend(parents.first().map(|parent| parent.tree), &self.saving.name)?;
+        self.parent_tree = self.tree;
         // The exact size would take another look at all files.
         let size = match parents.first().and_then(|parent| parent.summary.as_ref()) {
             Some(summary) => summary.total_bytes_processed,
@@ -104,8 +107,10 @@ impl Part {
     }
 
     /// Stores these changes too, but only captures those of followed files, as long as the spool has room.
-    pub fn catch_up(&mut self, store: &mut Store, changes: &Selection) -> Result<(), Error> {
+    /// `changes` gets the entries that were still pending, since those are read again as well.
+    pub fn catch_up(&mut self, store: &mut Store, changes: &mut Selection) -> Result<(), Error> {
         self.pending.merge(changes);
+        changes.clone_from(&self.pending);
         self.captured = None;
         if self.pending.is_empty() {
             return Ok(());
@@ -169,6 +174,13 @@ impl Part {
         outcome
     }
 
+    /// Writes the dirty pages of tracked files to the disk. A failure only makes the next capture longer.
+    pub fn write_back(&self) {
+        if self.busy.values().any(BusyFile::is_tracked) {
+            let _ = self.source.write_back();
+        }
+    }
+
     /// The time of the last sync.
     pub fn synced(&self) -> Timestamp {
         self.source.synced
@@ -220,13 +232,18 @@ impl Part {
     }
 
     /// Writes the snapshot of the stored tree.
-    pub fn finish(&self, opened: &Opened, reasons: &[String]) -> Result<Saved, Error> {
+    pub fn finish(&self, opened: &Opened, store: &mut Store, reasons: &[String]) -> Result<Saved, Error> {
+        let mut totals = self.totals;
+        (totals.new_files, totals.changed_files) = match self.parent_tree {
+            Some(_) => store.count_changes(self.parent_tree, self.tree)?,
+            None => (totals.files, 0),
+        };
         let own = self.problems();
         let problems = if own.is_empty() { reasons } else { &own };
         let mut snapshot = self.snapshot.clone();
         if own.is_empty() && !reasons.is_empty() {
             snapshot.tags.add(model::SnapshotTag::Read.with("all"));
         }
-        opened.write_snapshot(snapshot, &self.saving, problems.to_vec(), self.totals)
+        opened.write_snapshot(snapshot, &self.saving, problems.to_vec(), totals)
     }
 }

@@ -96,6 +96,28 @@ impl Store {
         Ok(tree)
     }
 
+    /// The numbers of new and of changed files in a tree. Only folders that differ are read.
+    pub fn count_changes(&mut self, old: Option<TreeId>, tree: Option<TreeId>) -> Result<(u64, u64), Error> {
+        let (mut folders, mut new, mut changed) = (vec![(old, tree)], 0, 0);
+        while let Some((old, tree)) = folders.pop() {
+            if old == tree {
+                continue;
+            }
+            let old = self.blobs.nodes(old)?.unwrap_or_default();
+            for node in self.blobs.nodes(tree)?.unwrap_or_default() {
+                let at = old.binary_search_by(|other| other.name().cmp(&node.name()));
+                match at.ok().and_then(|at| old.get(at)) {
+                    earlier if node.is_dir() => {
+                        folders.push((earlier.and_then(|earlier| earlier.subtree), node.subtree))
+                    }
+                    Some(earlier) if !earlier.is_dir() => changed += u64::from(*earlier != node),
+                    _ => new += 1,
+                }
+            }
+        }
+        Ok((new, changed))
+    }
+
     /// The root of a snapshot that has this tree at a path.
     pub fn ascend(&mut self, tree: TreeId, path: &str) -> Result<TreeId, Error> {
         names(path).rev().try_fold(tree, |tree, name| {

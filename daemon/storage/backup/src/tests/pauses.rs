@@ -8,6 +8,7 @@ use crate::source::Source;
 use rustic_core::repofile::SnapshotFile;
 use rustic_core::{BackupOptions, PathList};
 use rustix::fs::{FallocateFlags, fallocate};
+use std::collections::HashSet;
 use std::os::unix::fs::FileExt as _;
 use std::sync::Arc;
 
@@ -70,12 +71,69 @@ fn a_pause_spools_only_changed_blocks_and_makes_no_request() {
     requests.store(0, Relaxed);
     assert_eq!(moment.read_paused(), [""; 0]);
     assert_eq!(requests.load(Relaxed), 0);
-    assert!(moment.spool().size() < 20_000);
+    assert!(moment.part().spool.size() < 20_000);
     // The blocks around the patch now have to come from the repository.
     check_moment(&board, moment, || {
         database.write_all_at(&noise(SIZE), 0).unwrap();
         shell(&board, "rm -r new");
     });
+}
+
+#[test]
+fn a_write_during_a_pause_is_noticed_and_saved_by_the_next_pause() {
+    let (board, database) = with_database();
+    let mut moment = begin(&board);
+    database.write_all_at(b"before", 10).unwrap();
+    let (part, open) = (moment.part(), HashSet::new());
+    let (changes, begun) = part.take_changes(&open, part.synced());
+    assert!(part.capture(&changes, u64::MAX).is_ok());
+    assert!(!part.has_changed(&changes, &open, begun));
+    database.write_all_at(b"during", 2_000_000).unwrap();
+    assert!(part.has_changed(&changes, &open, begun));
+    assert_eq!(moment.read_paused(), [""; 0]);
+    check_moment(&board, moment, || database.set_len(0).unwrap());
+}
+
+#[test]
+fn a_first_pause_with_too_much_to_copy_ends_early_and_the_next_has_everything() {
+    let board = Board::new();
+    let mut moment = begin(&board);
+    // Each file is too small for a reflink.
+    shell(&board, "truncate -s 43M a b c; echo last > d");
+    assert_eq!(moment.read_paused(), ["/volumes/db"]);
+    assert!(moment.obstacle().unwrap().contains("too many files changed"));
+    moment.catch_up().unwrap();
+    assert_eq!(moment.read_paused(), [""; 0]);
+    assert_eq!(moment.obstacle(), None);
+    shell(&board, "rm ./*");
+    let saved = moment.finish(&[]).unwrap().remove(0);
+    assert_eq!(saved.problems, [""; 0]);
+    assert_eq!((saved.files, saved.bytes), (4, (129 << 20) + 5));
+}
+
+#[test]
+fn the_summary_counts_each_new_and_changed_file_once() {
+    let board = Board::new();
+    shell(&board, "touch a b c changed gone");
+    board.save();
+    shell(&board, "echo more >> changed; mkdir new; touch new/one new/brief");
+    let mut moment = begin(&board);
+    shell(
+        &board,
+        "echo more >> changed; echo more >> new/one; touch two; rm gone new/brief",
+    );
+    assert_eq!(moment.read_paused(), [""; 0]);
+    moment.finish(&[]).unwrap();
+    let (snapshots, _) = board.open().snapshot_files().unwrap();
+    let second = snapshots
+        .iter()
+        .find(|snapshot| snapshot.parent.is_some())
+        .unwrap();
+    let summary = second.summary.as_ref().unwrap();
+    assert_eq!(
+        (summary.files_new, summary.files_changed, summary.files_unmodified),
+        (2, 1, 3)
+    );
 }
 
 /// Changes a few large files in ways that a seed decides.
@@ -133,7 +191,7 @@ fn without_room_for_the_spool_the_pause_says_so_and_no_change_is_lost() {
     let mut moment = begin(&board);
     database.write_all_at(b"spooled", 10).unwrap();
     moment.prepare().unwrap();
-    *moment.spool() = Spool::full();
+    moment.part().spool = Spool::full();
     database.write_all_at(b"uploaded", 1_000_000).unwrap();
     moment.catch_up().unwrap();
     database.write_all_at(b"read later", 2_000_000).unwrap();
