@@ -11,8 +11,7 @@ use model::AccessRole;
 const FOLDER: &str = "/srv/mail";
 
 /// An app whose `shop_web` writes to a folder too.
-fn home_with(label: &str, paths: &str) -> Home {
-    let mut home = Home::new(1, Some(2));
+pub fn with_folder(mut home: Home, label: &str, paths: &str) -> Home {
     edit(&mut home, "shop_web", |container| {
         container.labels = Some([(label.to_owned(), paths.to_owned())].into());
     });
@@ -22,6 +21,10 @@ fn home_with(label: &str, paths: &str) -> Home {
     });
     home.until_running();
     home
+}
+
+fn home_with(label: &str, paths: &str) -> Home {
+    with_folder(Home::new(1, Some(2)), label, paths)
 }
 
 #[test]
@@ -68,28 +71,49 @@ fn only_an_administrator_takes_data_out_of_the_backups() {
     edit(home, "shop_web", |container| {
         container.labels = Some([(EXCLUDE_LABEL.to_owned(), "/mnt/photos".to_owned())].into());
     });
+    assert_eq!(verdicts(home, &before, AccessRole::Admin), [Verdict::Caution; 2]);
+    assert_eq!(verdicts(home, &before, AccessRole::Deploy), [Verdict::Refusal; 2]);
+}
+
+#[test]
+fn a_folder_within_that_of_another_service_is_refused() {
+    let home = &mut home_with(INCLUDE_LABEL, "/mnt/srv/mail");
+    spec::change(&mut home.simulated, "shop_mail", &["mount=/srv/mail/sent"]);
+    let before = home.simulated.view.clone();
+    edit(home, "shop_mail", |container| {
+        container.labels = Some([(INCLUDE_LABEL.to_owned(), "/mnt/srv/mail/sent".to_owned())].into());
+    });
+    assert_eq!(verdicts(home, &before, AccessRole::Admin), [Verdict::Refusal]);
+}
+
+#[test]
+fn a_failed_update_offers_the_folder_with_the_volumes() {
+    let home = &mut home_with(INCLUDE_LABEL, "/mnt/srv/mail");
+    let update = home.publish(&["web"]);
+    home.bad_releases.insert(home.releases["web"]);
+    assert!(home.carry_out(&update).unwrap_err().contains("rolled back"));
+    home.until_running();
+    home.carry_out(&home.offered_restore()).unwrap();
+    assert_eq!(home.restored.len(), 3);
+    home.check_one_moment();
+}
+
+/// The review's verdicts on what backups save, for the changes since `before`.
+fn verdicts(home: &mut Home, before: &state::View, role: AccessRole) -> Vec<Verdict> {
     let one = &mut home.simulated;
-    for (role, verdict) in [
-        (AccessRole::Admin, Verdict::Caution),
-        (AccessRole::Deploy, Verdict::Refusal),
-    ] {
-        let change = review::Proposal {
-            app: "shop",
-            before: &before,
-            after: &one.view,
-            reports: &one.reports,
-            origin: &review::Origin {
-                role,
-                ..Default::default()
-            },
-            recorded: &review::Places::new(),
-            skips_backup: false,
-        };
-        let mut found = review::review(&change, one.now, &mut one.rng).consequences;
-        found.retain(|consequence| consequence.kind == ConsequenceKind::BackupScope);
-        assert_eq!(
-            Vec::from_iter(found.iter().map(|consequence| consequence.verdict)),
-            [verdict; 2]
-        );
-    }
+    let change = review::Proposal {
+        app: "shop",
+        before,
+        after: &one.view,
+        reports: &one.reports,
+        origin: &review::Origin {
+            role,
+            ..Default::default()
+        },
+        recorded: &review::Places::new(),
+        skips_backup: false,
+    };
+    let mut found = review::review(&change, one.now, &mut one.rng).consequences;
+    found.retain(|consequence| consequence.kind == ConsequenceKind::BackupScope);
+    found.iter().map(|consequence| consequence.verdict).collect()
 }

@@ -10,6 +10,7 @@ use server::Error;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+use volumes::Volumes;
 
 /// The label of a container that is not to be paused, if it is `false`.
 const PAUSE: &str = "bramble.backup.pause";
@@ -30,10 +31,13 @@ pub(crate) struct Users {
     pub(super) hooks: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// True if a mount has any part of a folder of the board.
-fn is_of_folder(mount: &model::LocalMount, folder: &str) -> bool {
-    mount.kind == "bind"
-        && spec::folder(&mount.source).is_some_and(|path| model::data_overlaps(&path, folder))
+/// True if a mount has a volume, or any part of a folder of the board. Blocks.
+fn reaches(volumes: &Volumes, mount: &model::LocalMount, name: &str) -> bool {
+    match mount.kind.as_str() {
+        "bind" => spec::folder(&mount.source).is_some_and(|path| volumes.reaches(&path, name)),
+        "volume" => volumes.reaches(&mount.name, name),
+        _ => false,
+    }
 }
 
 impl Backend {
@@ -72,9 +76,12 @@ impl Users {
                     .used_by(&container.id)
                     .iter()
                     .any(|used| names.contains(&used.name))
-                    || names
-                        .iter()
-                        .any(|name| container.mounts.iter().any(|mount| is_of_folder(mount, name)))
+                    || names.iter().any(|name| {
+                        container
+                            .mounts
+                            .iter()
+                            .any(|mount| reaches(&volumes, mount, name))
+                    })
             };
             living.filter(uses).collect()
         });
@@ -133,16 +140,22 @@ impl Users {
     }
 
     /// The running containers that write to the volumes. A container that a user has paused stays paused.
-    pub async fn writers(&self, volumes: &[String]) -> Result<Writers, String> {
-        let mut running = self.living(volumes).await.map_err(|error| error.to_string())?;
+    pub async fn writers(&self, names: &[String]) -> Result<Writers, String> {
+        let living = self.living(names).await.map_err(|error| error.to_string())?;
+        let (volumes, names) = (self.runtime.volumes().clone(), names.to_vec());
+        let writers = run_blocking(move || Self::writers_among(living, &volumes, &names));
+        writers.await.map_err(|error| error.to_string())
+    }
+
+    fn writers_among(mut running: Vec<LocalContainer>, volumes: &Volumes, names: &[String]) -> Writers {
         let written = |container: &LocalContainer| {
             let is_written = |name: &&String| {
                 container
                     .mounts
                     .iter()
-                    .any(|mount| mount.writable && (mount.name == **name || is_of_folder(mount, name)))
+                    .any(|mount| mount.writable && reaches(volumes, mount, name))
             };
-            volumes.iter().filter(is_written).cloned().collect::<Vec<_>>()
+            names.iter().filter(is_written).cloned().collect::<Vec<_>>()
         };
         running.retain(|container| container.state == LocalState::Running && !written(container).is_empty());
         let is_exempt = |container: &LocalContainer| {
@@ -151,10 +164,10 @@ impl Users {
                 .is_some_and(|value| value == "false")
         };
         let (exempt, to_pause): (Vec<_>, Vec<_>) = running.into_iter().partition(is_exempt);
-        Ok(Writers {
+        Writers {
             live_volumes: exempt.iter().flat_map(written).collect(),
             to_pause,
-        })
+        }
     }
 
     /// Pauses containers.

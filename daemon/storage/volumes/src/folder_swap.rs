@@ -1,14 +1,14 @@
 //! Puts sealed files into a folder of the board. The folder itself stays, as it may be a mount point or an export, so its entries are moved.
 //!
 //! ```text
-//!  today's entries → SEALED/leaving ── renamed to SEALED/left ── the entries of SEALED/_data → the folder
+//!  today's entries → SEALED/leaving ── renamed to SEALED/left ── the entries of SEALED/_data → the folder ── SEALED/_data is removed
 //! ```
 //! After a power cut, those names tell how far the swap has come. The restore's journal keeps containers away meanwhile.
 
 use super::excluded::copy_access;
-use super::sync;
+use super::{folder_names, sync};
 use std::fs;
-use std::io::Result;
+use std::io::{Error, Result};
 use std::path::Path;
 
 /// The name of the folder in which restores of a board's folder stage their files.
@@ -26,22 +26,39 @@ pub(super) fn has_begun(sealed: &Path) -> bool {
 /// Begins or continues the swap.
 pub(super) fn swap(sealed: &Path, folder: &Path) -> Result<()> {
     let [leaving, left, restored] = [LEAVING, LEFT, "_data"].map(|name| sealed.join(name));
+    // The old files may be deleted in part by now, so `left` no longer tells that the folder has the restored files.
+    if !restored.try_exists()? {
+        return Ok(());
+    }
+    if folder.canonicalize()? != folder {
+        return Err(Error::other(format!(
+            "{} leads to another folder now: remove the link, and put the folder back",
+            folder.display()
+        )));
+    }
     if !left.try_exists()? {
         fs::create_dir_all(&leaving)?;
         sync(sealed)?;
-        move_entries(folder, &leaving)?;
+        move_entries(folder, &leaving, sealed)?;
         fs::rename(&leaving, &left)?;
         sync(sealed)?;
     }
     copy_access(&restored.symlink_metadata()?, folder)?;
-    move_entries(&restored, folder)
+    move_entries(&restored, folder, sealed)?;
+    fs::remove_dir(&restored)?;
+    sync(sealed)
 }
 
-fn move_entries(from: &Path, to: &Path) -> Result<()> {
+fn move_entries(from: &Path, to: &Path, sealed: &Path) -> Result<()> {
     // Listed first: some file systems skip entries if others are removed meanwhile.
     let names = fs::read_dir(from)?.map(|entry| entry.map(|entry| entry.file_name()));
     for name in names.collect::<Result<Vec<_>>>()? {
         if KEPT_IN_PLACE.iter().all(|kept| name != *kept) {
+            // A program outside the containers may have created the entry again after a power cut.
+            if to.join(&name).symlink_metadata().is_ok() {
+                let aside = format!("displaced-{}", folder_names(sealed).count());
+                fs::rename(to.join(&name), sealed.join(aside))?;
+            }
             fs::rename(from.join(&name), to.join(&name))?;
         }
     }
@@ -51,7 +68,7 @@ fn move_entries(from: &Path, to: &Path) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Volumes, folder_names, note_exclusions};
+    use crate::{Volumes, note_exclusions};
     use model::{Exclusions, OperationId};
     use std::collections::BTreeSet;
 
@@ -71,14 +88,37 @@ mod tests {
         for files in [
             "live/x sealed/leaving/y sealed/_data/a sealed/_data/b",
             "live/a sealed/left/x sealed/_data/b",
+            "live/x/1 sealed/leaving/x/2 sealed/_data/a sealed/_data/b",
+            "live/a live/b/1 sealed/left/x sealed/_data/b/2",
         ] {
             let dir = tempfile::tempdir().unwrap();
             fill(dir.path(), files);
-            let [sealed, live] = ["sealed", "live"].map(|name| dir.path().join(name));
+            let [sealed, live] = ["sealed", "live"].map(|name| dir.path().canonicalize().unwrap().join(name));
             assert!(has_begun(&sealed));
             swap(&sealed, &live).unwrap();
             assert_eq!(names(&live), "a b");
+            fs::remove_dir_all(sealed.join(LEFT)).unwrap();
+            swap(&sealed, &live).unwrap();
+            assert_eq!(names(&live), "a b");
         }
+    }
+
+    #[test]
+    fn a_changed_link_leads_no_restore_to_unsaved_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let volumes = Volumes::open(&dir.path().join("state"), Default::default());
+        fill(dir.path(), "photos/2026/1 films/1 sealed/_data/a");
+        let path = |name: &str| dir.path().join(name).display().to_string();
+        let (id, link) = (OperationId::from("a".repeat(25)), path("link"));
+        std::os::unix::fs::symlink("photos", &link).unwrap();
+        volumes.staging_area(Some(&id), &link, true).unwrap();
+        assert!(volumes.reaches(&path("photos/2026"), &link));
+        assert!(!volumes.reaches(&path("films"), &link));
+        fs::remove_file(&link).unwrap();
+        std::os::unix::fs::symlink("films", &link).unwrap();
+        assert!(volumes.staging_area(Some(&id), &link, true).is_err());
+        assert!(swap(&dir.path().join("sealed"), Path::new(&link)).is_err());
+        assert_eq!(names(&dir.path().join("films")), "1");
     }
 
     #[test]

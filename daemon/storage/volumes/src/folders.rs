@@ -6,14 +6,13 @@
 //! ```
 
 use super::folder_swap::{KEPT_IN_PLACE, STAGING_HOME};
-use super::remove::discard;
 use super::staging::key;
 use super::{Volumes, device, folder_names};
 use fsutil::mounts::Mounts;
 use model::{Exclusions, Labels};
 use serde::{Deserialize, Serialize};
 use std::fs;
-use std::io::{Error, Result};
+use std::io::{Error, ErrorKind, Result};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -44,6 +43,11 @@ impl SavedFolder {
         }
     }
 
+    fn has_files(&self) -> Result<bool> {
+        let mut entries = fs::read_dir(&self.path)?.flatten();
+        Ok(entries.any(|entry| KEPT_IN_PLACE.iter().all(|kept| entry.file_name() != *kept)))
+    }
+
     /// A backup would save a repository into itself, and a restore would take the repository back in time.
     pub fn check_no_repository(&self, excluded: &Exclusions) -> Result<()> {
         let mut folders = vec![PathBuf::new()];
@@ -72,9 +76,21 @@ impl SavedFolder {
 /// A folder that is mounted for a backup, until this value is dropped.
 pub struct FolderView(PathBuf);
 
+impl FolderView {
+    fn close(&self) -> Result<()> {
+        let data = self.0.join("_data");
+        device::unmount(&data)?;
+        // Never recursively: if a mount is left, these are the owner's files.
+        match fs::remove_dir(data) {
+            Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+            _ => atomicfile::remove_folder(&self.0),
+        }
+    }
+}
+
 impl Drop for FolderView {
     fn drop(&mut self) {
-        if let Err(error) = discard(&self.0) {
+        if let Err(error) = self.close() {
             tracing::warn!(%error, folder = %self.0.display(), "unmounting a saved folder failed");
         }
     }
@@ -118,7 +134,7 @@ impl Volumes {
     /// If the folder or its disk is missing, or a restore could not replace the folder safely.
     pub fn open_folder(&self, name: &str, excluded: &Exclusions) -> Result<FolderView> {
         let view = FolderView(self.folder_view(name));
-        discard(&view.0)?;
+        view.close()?;
         self.check_not_held(name).map_err(Error::other)?;
         let folder = self.locate_folder(name, false)?;
         folder.check_no_repository(excluded)?;
@@ -141,14 +157,22 @@ impl Volumes {
             return Ok(None);
         }
         let folder = self.locate_folder(name, true)?;
-        let mut entries = fs::read_dir(&folder.path)?.flatten();
-        if !replace && entries.any(|entry| KEPT_IN_PLACE.iter().all(|kept| entry.file_name() != *kept)) {
+        if !replace && folder.has_files()? {
             return Err(Error::other(format!(
                 "the folder has files, which stay as they are. To go on with them: bramble volume use {name} BOARD. To replace them: \
                  bramble restore --volume {name} --replace"
             )));
         }
         Ok(Some(folder))
+    }
+
+    /// True if a mounted volume or folder has any part of the data `name`, also through a link or a volume's `device`. Blocks.
+    pub fn reaches(&self, mounted: &str, name: &str) -> bool {
+        model::data_overlaps(mounted, name)
+            || self.saved_folder(name).is_some_and(|saved| {
+                let real = self.path_of(mounted).and_then(|path| fs::canonicalize(path).ok());
+                real.is_some_and(|real| real.starts_with(&saved.path) || saved.path.starts_with(&real))
+            })
     }
 
     /// The place of a folder at its last backup or restore.
@@ -179,7 +203,7 @@ impl Volumes {
     }
 
     /// Checks a folder, and records its place.
-    fn locate_folder(&self, name: &str, creates: bool) -> Result<SavedFolder> {
+    fn locate_folder(&self, name: &str, is_restore: bool) -> Result<SavedFolder> {
         let given = self
             .path_of(name)
             .ok_or_else(|| Error::other("the volume's device is not a folder of the board"))?;
@@ -202,7 +226,7 @@ impl Volumes {
         let lacks_disk = ["/mnt", "/media"]
             .iter()
             .any(|top| path.starts_with(top) && !mount_point.starts_with(top));
-        if creates && !lacks_disk {
+        if is_restore && !lacks_disk {
             fs::create_dir_all(&path)?;
         }
         let Some(parent) = path.parent().filter(|_| path.is_dir()) else {
@@ -222,6 +246,11 @@ impl Volumes {
             home,
         };
         if known.as_ref() != Some(&folder) {
+            if is_restore && known.is_some() && folder.has_files()? {
+                return Err(Error::other(format!(
+                    "{given} leads to another disk or folder than at its last backup, so its files may be in no backup: back them up or move them away, and try again"
+                )));
+            }
             fs::create_dir_all(self.shared.state.join(FOLDER))?;
             atomicfile::write_json(&record, &folder)?;
         }

@@ -187,11 +187,7 @@ impl Volumes {
             .saved_folder(name)
             .ok_or_else(|| std::io::Error::other("the record of the folder can't be read"))?;
         target.check_mounted()?;
-        match sealed.try_exists()? {
-            true => folder_swap::swap(sealed, &target.path),
-            // The power failed after the old files were discarded.
-            false => Ok(()),
-        }
+        folder_swap::swap(sealed, &target.path)
     }
 
     fn check_no_disk_is_missing(&self, name: &str) -> Result<(), VolumeError> {

@@ -264,6 +264,22 @@ mod tests {
     }
 
     #[test]
+    fn the_form_of_the_backups_sets_and_clears_container_labels() {
+        let mut service: ServiceSpec = serde_json::from_value(serde_json::json!({
+            "Name": "web",
+            "TaskTemplate": { "ContainerSpec": { "Labels": { "bramble.backup.exclude": "/cache" } } },
+        }))
+        .unwrap();
+        let form = Fields::parse(b"act=backup-scope&include=/photos&exclude=");
+        SpecChange::read(&form).unwrap().apply(&mut service).unwrap();
+        let labels = service.task_template.container_spec.unwrap().labels.unwrap();
+        assert_eq!(
+            Vec::from_iter(labels),
+            [(spec::INCLUDE_LABEL.to_owned(), "/photos".to_owned())]
+        );
+    }
+
+    #[test]
     fn a_change_touches_what_it_is_about() {
         let mut spec: ServiceSpec = serde_json::from_value(serde_json::json!({
             "Name": "web", "Mode": { "Replicated": { "Replicas": 1 } },

@@ -16,6 +16,23 @@ fn of_app(view: &View, app: &str) -> BackupChoice {
     all
 }
 
+/// Refuses a folder inside or around one that another service includes: no restore can replace both.
+fn nesting(change: &Proposal<'_>, one: &Written<'_>, name: &str) -> Option<Consequence> {
+    let mut others = change
+        .after
+        .services()
+        .filter(|other| one.old.is_none_or(|old| old.id != other.id));
+    let text = others.find_map(|other| {
+        let mut included = choice(other).included.into_iter();
+        let folder = included.find(|folder| folder != name && model::data_overlaps(folder, name))?;
+        Some(format!(
+            "{name} overlaps {folder}, which {} includes: include only the outer folder ({INCLUDE_LABEL})",
+            other.spec.name
+        ))
+    })?;
+    Some(one.consequence(ConsequenceKind::BackupScope, Verdict::Refusal, name, text))
+}
+
 pub(super) fn consequences(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Consequence> {
     let (old, new) = (one.old.map(choice).unwrap_or_default(), choice(one.new));
     if old == new {
@@ -54,7 +71,9 @@ pub(super) fn consequences(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Cons
         true => (Verdict::Caution, ""),
         false => (Verdict::Refusal, ": this change needs the role admin"),
     };
+    let added = new.included.difference(&old.included);
     let all = found.into_iter();
     all.map(|(name, text)| one.consequence(ConsequenceKind::BackupScope, verdict, name, text + end))
+        .chain(added.filter_map(|name| nesting(change, one, name)))
         .collect()
 }

@@ -381,12 +381,18 @@ impl Home {
         .unwrap();
     }
 
-    /// Checks that both volumes were restored since the last check, from one moment.
+    /// Checks that both volumes and all included folders were restored since the last check, from one moment.
     #[track_caller]
     pub fn check_one_moment(&mut self) {
         let restored = std::mem::take(&mut self.restored);
+        let volumes = self.status().volumes;
+        let folders = volumes
+            .iter()
+            .filter(|one| one.name.starts_with('/') && !one.is_left_out)
+            .count();
         assert!(
-            matches!(restored[..], [one, other] if one.moment == other.moment),
+            restored.len() == VOLUMES.len() + folders
+                && restored.iter().all(|one| one.moment == restored[0].moment),
             "{restored:?}"
         );
     }

@@ -11,6 +11,7 @@ mod concurrent;
 pub mod home;
 mod jobs;
 
+use crate::saved_folders::with_folder;
 use crate::simulated::{disks, node_id, spec};
 use home::{Home, move_to, protection};
 use management::*;
@@ -44,6 +45,18 @@ const STEPS: [(&str, Step); 17] = [
     ("change the leader", |home, _| home.simulated.new_leader()),
 ];
 
+/// The steps for an app with an included folder, which is neither moved nor replicated.
+const FOLDER_STEPS: [(&str, Step); 8] = [
+    ("edit, and roll back", edit),
+    ("update", update),
+    ("update to a bad release", update_badly),
+    ("stop and start", stop_and_start),
+    ("back up, and restore", restore),
+    ("rehearse", rehearse),
+    ("lose all", lose_all),
+    ("change the leader", |home, _| home.simulated.new_leader()),
+];
+
 fn seeds(usual: u64) -> std::ops::Range<u64> {
     std::env::var("OWNER_SEEDS").map_or(0..usual, |seeds| {
         let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
@@ -55,20 +68,32 @@ fn seeds(usual: u64) -> std::ops::Range<u64> {
 #[ignore = "long simulation"]
 fn an_owner_keeps_the_apps_data_whatever_the_order() {
     for seed in seeds(12) {
-        let rng = &mut StdRng::seed_from_u64(seed);
-        let home = &mut Home::new(seed, (seed % 2 == 0).then_some(2));
-        for _ in 0..STEPS_PER_SEED {
-            let (name, step) = STEPS.choose(rng).unwrap();
-            println!("seed {seed}: {name}");
-            step(home, rng);
-            home.until_running();
-            home.check_holds();
-            assert!(
-                home.migrated.is_empty(),
-                "the app runs on the data of a failed release: {:?}",
-                home.migrated
-            );
-        }
+        take_steps(&mut Home::new(seed, (seed % 2 == 0).then_some(2)), seed, &STEPS);
+    }
+}
+
+#[test]
+#[ignore = "long simulation"]
+fn an_owner_keeps_an_included_folder_whatever_the_order() {
+    for seed in seeds(3) {
+        let home = &mut with_folder(Home::new(seed, Some(2)), ::spec::INCLUDE_LABEL, "/mnt/srv/mail");
+        take_steps(home, seed, &FOLDER_STEPS);
+    }
+}
+
+fn take_steps(home: &mut Home, seed: u64, steps: &[(&str, Step)]) {
+    let rng = &mut StdRng::seed_from_u64(seed);
+    for _ in 0..STEPS_PER_SEED {
+        let (name, step) = steps.choose(rng).unwrap();
+        println!("seed {seed}: {name}");
+        step(home, rng);
+        home.until_running();
+        home.check_holds();
+        assert!(
+            home.migrated.is_empty(),
+            "the app runs on the data of a failed release: {:?}",
+            home.migrated
+        );
     }
 }
 

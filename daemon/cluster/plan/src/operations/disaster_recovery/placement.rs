@@ -23,8 +23,10 @@ pub fn place_volumes(
             .or_default()
             .push(index);
     }
+    // A folder may be on any disk of its board, which measures that disk before it restores the folder.
     let size = |volumes: &[LostVolume], unit: &[usize]| {
         unit.iter()
+            .filter(|at| !volumes[**at].name.starts_with('/'))
             .map(|at| volumes[*at].backup.bytes)
             .fold(0, u64::saturating_add)
     };
@@ -111,6 +113,12 @@ mod tests {
             placed(&volumes, [10, 4]),
             ("aa-".to_owned(), vec!["photos".to_owned()])
         );
+    }
+
+    #[test]
+    fn a_folder_needs_no_room_on_the_disk_of_the_volumes() {
+        let volumes = [("db", "album", "old-a", 4), ("/mnt/usb", "album", "old-a", 900)];
+        assert_eq!(placed(&volumes, [5, 9]), ("aa".to_owned(), vec![]));
     }
 
     #[test]

@@ -111,9 +111,10 @@ fn retarget_users(draft: &mut Draft<'_>, spec: &Restore, old: &LocalCopy) {
 fn step(draft: &Draft<'_>, spec: &Restore) -> Step {
     let staged = draft.volume_named(&spec.volume).is_none();
     let mut restore = spec.clone();
-    // An empty volume with the name of a volume on another board needs no confirmation.
+    // An empty volume with the name of a volume on another board needs no confirmation. Only its board knows whether a folder is empty.
     let there = draft
         .local_volume(&spec.volume)
+        .filter(|volume| !volume.is_folder())
         .and_then(|volume| volume.copy_on(&spec.node));
     if !spec.replace
         && there.is_some_and(|copy| copy.contents == Contents::Empty)
