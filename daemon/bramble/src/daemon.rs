@@ -10,6 +10,7 @@
 mod engine;
 mod loops;
 mod servers;
+mod sign_in;
 mod signals;
 mod web_page;
 
@@ -87,6 +88,7 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
         addresses: watcher,
         network: opened.network,
         routing: opened.routing,
+        sign_in: opened.sign_in,
         replicated: opened.replicated,
         discovery,
         sources: sources.map(FutureExt::boxed),

@@ -73,7 +73,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     if arguments.stdin {
         let password = ask()?;
-        runtime.block_on(choose(&api_client, role, &password))?;
+        runtime.block_on(choose(&api_client, Some(role), &password))?;
         println!("The password is changed.");
         return Ok(());
     }
@@ -95,7 +95,7 @@ async fn of_routes(api_client: &ApiClient, arguments: &Arguments) -> anyhow::Res
         store(api_client, &ROUTES_PASSWORD, None).await?;
         println!("Removed the password for routes. Nobody can sign in there now.");
     } else if arguments.stdin {
-        set(api_client, &ROUTES_PASSWORD, &ask()?).await?;
+        choose(api_client, None, &ask()?).await?;
         println!("The password is changed.");
     } else {
         ensure!(
@@ -107,7 +107,7 @@ async fn of_routes(api_client: &ApiClient, arguments: &Arguments) -> anyhow::Res
     Ok(())
 }
 
-/// The current password. Generates one if the cluster has none.
+/// The current password, if it can be shown.
 async fn current(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hidden<String>> {
     let new = match role {
         AccessRole::Admin => "bramble password --new".to_owned(),
@@ -123,7 +123,10 @@ async fn current(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hid
     );
     match first(api_client).await? {
         Some(password) => Ok(password),
-        None => renew(api_client, &settings::password(role)).await,
+        None => bail!(
+            "the initial password cannot be shown: the cluster has no join key, or the board's state folder is not visible from here. \
+             Run bramble password on a board, or {new} to generate a new password"
+        ),
     }
 }
 
@@ -162,15 +165,35 @@ async fn renew(api_client: &ApiClient, setting: &Setting<String>) -> anyhow::Res
     Ok(password)
 }
 
-/// Sets a password chosen by the user, unless another role has it.
-async fn choose(api_client: &ApiClient, role: AccessRole, password: &Hidden<String>) -> anyhow::Result<()> {
+/// Sets a password chosen by the user for a role, or without a role for routes. No two of them may share a password.
+async fn choose(
+    api_client: &ApiClient,
+    role: Option<AccessRole>,
+    password: &Hidden<String>,
+) -> anyhow::Result<()> {
     let labels = cluster(api_client).await?.spec.labels.unwrap_or_default();
     let first = match settings::ADMIN_PASSWORD.is_set(&labels) {
         true => None,
         // Non-root users of the socket cannot read the join key, but may still set a password.
         false => first(api_client).await.unwrap_or_default(),
     };
-    if let Some(other) = Credentials::new(&labels, first).other_role(password, role) {
+    let is_first_unknown = first.is_none() && !settings::ADMIN_PASSWORD.is_set(&labels);
+    let credentials = Credentials::new(&labels, first);
+    let Some(role) = role else {
+        if let Some(other) = credentials.role_of(password) {
+            bail!("the role {other} has this password already: choose another one for routes");
+        }
+        ensure!(
+            !(is_first_unknown && password::looks_generated(password.reveal())),
+            "this may be the initial admin password, which cannot be checked from here: choose another one for routes"
+        );
+        return set(api_client, &ROUTES_PASSWORD, password).await;
+    };
+    ensure!(
+        !Credentials::opens_routes(&labels, password),
+        "routes have this password already: choose another one for the role {role}"
+    );
+    if let Some(other) = credentials.other_role(password, role) {
         bail!("the role {other} has this password already: choose another one for the role {role}");
     }
     set(api_client, &settings::password(role), password).await

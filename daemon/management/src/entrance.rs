@@ -23,6 +23,9 @@ pub struct Entrance {
     pub through: Vec<String>,
     /// Present if clients must sign in first: the paths that are exempt.
     pub sign_in: Option<Vec<String>>,
+    /// True if only clients outside the LAN must sign in.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lan_is_exempt: bool,
     /// True if it leads to a port that the service's routes guard with a sign-in.
     pub is_bypass: bool,
 }
@@ -90,11 +93,16 @@ impl Entrance {
 
     /// The proof that the cluster asks for, as a phrase. The program may ask for more.
     pub fn proof(&self) -> String {
+        let sign_in = if self.lan_is_exempt {
+            "sign-in only from the internet"
+        } else {
+            "sign-in"
+        };
         match &self.sign_in {
             None if self.is_bypass => "leads past the sign-in".to_owned(),
             None => "no sign-in".to_owned(),
-            Some(paths) if paths.is_empty() => "sign-in".to_owned(),
-            Some(paths) => format!("sign-in, except {}", paths.join(", ")),
+            Some(paths) if paths.is_empty() => sign_in.to_owned(),
+            Some(paths) => format!("{sign_in}, except {}", paths.join(", ")),
         }
     }
 }

@@ -107,6 +107,7 @@ mod schema;
 pub mod secret;
 pub mod service;
 pub mod settings;
+pub mod sign_in;
 mod size;
 mod size_baselines;
 mod snapshot;

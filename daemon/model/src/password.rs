@@ -44,6 +44,15 @@ fn letters(bytes: &[u8]) -> String {
     groups.join("-")
 }
 
+/// True if a password has the form of an initial or random password.
+pub fn looks_generated(password: &str) -> bool {
+    let groups: Vec<&str> = password.trim().split('-').collect();
+    groups.len() == 3
+        && groups
+            .iter()
+            .all(|group| group.len() == 4 && group.bytes().all(|letter| LETTERS.contains(&letter)))
+}
+
 /// Bytes from the system's generator.
 ///
 /// # Errors
@@ -139,6 +148,7 @@ mod tests {
         // hardware/lib/cluster.sh derives the same password.
         assert_eq!(first.reveal(), FIRST_OF_KEY);
         assert!(is_first(&first, &format!(" {FIRST_OF_KEY}\n")));
+        assert!(looks_generated(FIRST_OF_KEY) && !looks_generated("open sesame"));
         assert!(!is_first(&first, "key") && !is_first(&first, ""));
     }
 

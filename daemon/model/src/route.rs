@@ -5,6 +5,7 @@ mod proxies;
 pub use proxies::{TUNNEL_LABEL, TrustedProxies, TunnelTask, VOUCHED_PORTS};
 
 use crate::remote::Gateway;
+use crate::sign_in::{SignedOut, Tokens};
 use crate::{Hidden, ServiceId, Subnet};
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
@@ -51,6 +52,12 @@ pub struct Route {
     /// Present if clients must sign in first: the paths that are exempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sign_in: Option<Vec<String>>,
+    /// True if only clients outside the LAN must sign in. Boards of protocol 3 ask all clients.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lan_is_exempt: bool,
+    /// With a sign-in, the service's app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<String>,
 }
 
 /// Addresses and subnets, written as `192.168.1.5,10.8.0.0/24`.
@@ -125,6 +132,12 @@ pub struct Routing {
     /// The hash of the password for routes with a sign-in.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password: Option<Hidden<String>>,
+    /// The tokens that pass the sign-in.
+    #[serde(skip_serializing_if = "Tokens::is_empty")]
+    pub tokens: Tokens,
+    /// The sessions that no longer pass it.
+    #[serde(skip_serializing_if = "SignedOut::is_empty")]
+    pub signed_out: SignedOut,
     /// None unless the cluster has devices, or answers the LAN's DNS queries.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gateway: Option<Gateway>,

@@ -61,6 +61,8 @@ pub struct LabelOptions {
     pub reach: Reach,
     /// `bramble.sign_in`: the routes ask for the cluster's password for routes.
     pub sign_in: bool,
+    /// `bramble.sign_in=internet`: they ask only clients outside the LAN.
+    pub lan_is_exempt: bool,
     /// `bramble.sign_in.except`: paths that need no sign-in, with all that is below them.
     pub open_paths: Vec<String>,
     /// `bramble.tunnel`: the service passes requests from the internet on to routes.
@@ -202,7 +204,7 @@ impl LabelOptions {
         };
         let truth = || {
             value
-                .parse()
+                .parse::<bool>()
                 .map_err(|_| format!("{value} is neither true nor false"))
         };
         match name {
@@ -225,7 +227,11 @@ impl LabelOptions {
             "page" => self.page = Some(value.parse()?),
             "route" => self.routes = route::names(value)?,
             "reach" => self.reach = route::reach(value)?,
-            "sign_in" => self.sign_in = truth()?,
+            "sign_in" => {
+                self.lan_is_exempt = value == "internet";
+                self.sign_in = self.lan_is_exempt
+                    || truth().map_err(|_| format!("{value} is not true, internet or false"))?;
+            }
             "sign_in.except" => self.open_paths = route::paths(value)?,
             "tunnel" => self.is_tunnel = truth()?,
             "backup.include" | "backup.exclude" => {

@@ -14,6 +14,7 @@ pub struct PortExposure {
     /// The clients that the ports answer at IPv6 addresses. A port can't ask for a sign-in, so a service with a sign-in opens none.
     pub reach: Reach,
     has_open_route: bool,
+    lan_is_exempt: bool,
     /// The ports in the tasks that routes with a sign-in lead to.
     guarded: Vec<u16>,
 }
@@ -31,6 +32,7 @@ impl PortExposure {
                 options.reach
             },
             has_open_route: !options.reach.is_lan() && !options.routes.is_empty(),
+            lan_is_exempt: options.lan_is_exempt,
             guarded: guarded.collect(),
         }
     }
@@ -53,7 +55,9 @@ impl PortExposure {
     /// True if the port leads other machines past the sign-in.
     pub fn is_bypass(&self, port: &PortConfig) -> bool {
         let leads_to = |target: &u16| port.target_span().contains(PortProtocol::Tcp, *target);
-        port.host_ip.is_none_or(|address| !address.is_loopback()) && self.guarded.iter().any(leads_to)
+        port.host_ip.is_none_or(|address| !address.is_loopback())
+            && self.guarded.iter().any(leads_to)
+            && (!self.lan_is_exempt || self.is_forwarded(port))
     }
 }
 

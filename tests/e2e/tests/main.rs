@@ -100,6 +100,7 @@ mod security;
 mod settings;
 mod shared;
 mod shims;
+mod sign_in;
 mod stacks;
 mod standalone;
 mod trust;

@@ -19,6 +19,7 @@ pub struct Opened {
     pub network: Network,
     /// The routing of the board's newest network map.
     pub routing: watch::Receiver<Arc<Routing>>,
+    pub sign_in: proxy::Reports,
     pub engine: Engine,
     pub runtime: Runtime,
     pub replicated: Replicated,
@@ -38,7 +39,7 @@ pub async fn open(
         .await
         .context("setting up the board's network")?;
     let paths = appliance::slots::Paths::below(&config.node.board_root);
-    let routed = RoutedNetworking::open(network.clone(), &config.node.run_dir, page.port_80())
+    let (routed, sign_in) = RoutedNetworking::open(network.clone(), &config.node.run_dir, page.port_80())
         .await
         .context("looking for the routes' proxy")?;
     let routing = routed.routing();
@@ -66,6 +67,7 @@ pub async fn open(
     Ok(Opened {
         network,
         routing,
+        sign_in,
         engine,
         runtime,
         replicated,

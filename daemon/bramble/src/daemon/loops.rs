@@ -2,10 +2,12 @@
 //!
 //! The loops of the node's life are not here: they begin and end with a membership.
 
+use super::sign_in;
 use crate::free_memory;
 use appliance::board::Files;
 use appliance::sensors::Sensors;
 use appliance::{led, status_file, uplink, watchdog};
+use client::ApiClient;
 use controllers::Backend;
 use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
@@ -32,6 +34,7 @@ pub struct Parts {
     pub addresses: Watcher,
     pub network: Network,
     pub routing: watch::Receiver<Arc<Routing>>,
+    pub sign_in: proxy::Reports,
     pub replicated: Replicated,
     pub discovery: Discovery,
     /// Follows the discovery sources, if the card names any.
@@ -43,7 +46,7 @@ pub struct Parts {
 /// Starts all loops.
 pub fn start(loops: &mut Loops<'_>, config: &Config, parts: Parts) {
     start_controllers(loops);
-    start_followers(loops, parts);
+    start_followers(loops, config, parts);
     start_hardware(loops, config);
 }
 
@@ -85,7 +88,7 @@ fn start_controllers(loops: &mut Loops<'_>) {
 }
 
 /// Loops that read events from the kernel, the LAN or containerd. Their other inputs are their arguments.
-fn start_followers(loops: &mut Loops<'_>, parts: Parts) {
+fn start_followers(loops: &mut Loops<'_>, config: &Config, parts: Parts) {
     loops.on_board("history of containers", &[], |backend, _| {
         records::note_containers(backend)
     });
@@ -106,6 +109,11 @@ fn start_followers(loops: &mut Loops<'_>, parts: Parts) {
     if let Some(sources) = parts.sources {
         tasks.spawn_optional("discovery sources", sources);
     }
+    let api_client = ApiClient::new(config.api.clone());
+    tasks.spawn_optional(
+        "reports of the sign-in",
+        sign_in::follow(parts.sign_in, backend.clone(), api_client, stop()),
+    );
     tasks.spawn_optional("mDNS rate limit", dataplane::limit_mdns(stop()));
     tasks.spawn_optional("free memory", free_memory::give_back(stop()));
     let (node, stop) = (node(), stop());

@@ -20,6 +20,7 @@ mod small_file;
 mod swarm;
 mod takeover;
 mod terminal;
+mod token;
 mod update;
 mod volume;
 
@@ -80,6 +81,16 @@ pub enum Command {
         /// The subcommand.
         #[command(subcommand)]
         command: Option<device::Command>,
+        /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
+        #[arg(long, value_name = "SOCKET", global = true)]
+        api: Option<PathBuf>,
+    },
+    /// Let phone apps and other programs pass the sign-in before routes.
+    #[command(after_help = token::EXAMPLES)]
+    Token {
+        /// The subcommand.
+        #[command(subcommand)]
+        command: Option<token::Command>,
         /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
@@ -189,6 +200,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
             runtime.block_on(Box::pin(operation::run(command, &find(api)?)))
         }
         Command::Https { command, api } => runtime.block_on(Box::pin(https::run(command, &find(api)?))),
+        Command::Token { command, api } => runtime.block_on(Box::pin(token::run(command, &find(api)?))),
         Command::Device { command, api } => runtime.block_on(Box::pin(device::run(command, &find(api)?))),
         Command::Alert { command, api } => runtime.block_on(Box::pin(alert::run(command, &find(api)?))),
         Command::App { command, api } => runtime.block_on(Box::pin(app::run(command, &find(api)?))),

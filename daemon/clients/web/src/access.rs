@@ -9,7 +9,10 @@ use client::ApiClient;
 use management::api;
 use model::errdefs::{Error, Reason};
 use model::password;
-use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, HistoryEntry, Severity, Timestamp};
+use model::settings::ROUTES_PASSWORD;
+use model::{
+    AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, HistoryEntry, Labels, Severity, Timestamp,
+};
 use parking_lot::Mutex;
 use serde::Deserialize;
 use std::net::IpAddr;
@@ -144,6 +147,7 @@ impl Access {
         if proven.map_err(at("password"))?.0 < AccessRole::Admin {
             return Err(at("password")(wrong()));
         }
+        let labels = self.labels().await?;
         let (known, working) = (
             self.credentials().await?,
             self.checking.clone().lock_owned().await,
@@ -151,6 +155,9 @@ impl Access {
         let record = tokio::task::spawn_blocking(move || {
             let record = match known.other_role(&form.new, role) {
                 Some(_) => Err("Another role has this password.".to_owned()),
+                None if Credentials::opens_routes(&labels, &form.new) => {
+                    Err("This is the password for apps: choose another one.".to_owned())
+                }
                 None => password::record(&form.new),
             };
             drop(working);
@@ -166,6 +173,30 @@ impl Access {
             (*at, *credentials) = (Instant::now(), Arc::new(credentials.with(role, record)));
         }
         Ok(role == AccessRole::Admin)
+    }
+
+    /// Sets the password for routes. The caller has checked that the user is an administrator.
+    ///
+    /// # Errors
+    /// If the password is invalid or a role has it, or the cluster cannot be changed now.
+    pub async fn set_routes_password(&self, new: Hidden<String>) -> Result<(), Refusal> {
+        let known = self.credentials_of(self.labels().await?).await?;
+        let record = tokio::task::spawn_blocking(move || match known.role_of(&new) {
+            Some(role) => Err(format!(
+                "The role {role} has this password: choose another one for apps."
+            )),
+            None => password::record(&new),
+        });
+        let record = record.await.map_err(Error::internal)?;
+        let record = record.map_err(Error::Invalid).map_err(at("password"))?;
+        let set = |spec: &mut ClusterSpec| ROUTES_PASSWORD.set(spec, Some(record.clone()));
+        Ok(self.engine.change("/swarm", set).await?)
+    }
+
+    /// The cluster's labels, without a cache: another password may have been set a moment ago.
+    async fn labels(&self) -> Result<Labels, Error> {
+        let cluster: client::Object<ClusterSpec> = self.engine.get("/swarm").await?;
+        Ok(cluster.spec.labels.unwrap_or_default())
     }
 
     /// The role that a password grants, and its credential.
@@ -270,7 +301,10 @@ impl Access {
             let is_refused = error.is(Reason::NoClusterAccess);
             Error::Unavailable(text.to_owned()).because(is_refused.then_some(Reason::NoClusterAccess))
         })?;
-        let labels = cluster.spec.labels.unwrap_or_default();
+        self.credentials_of(cluster.spec.labels.unwrap_or_default()).await
+    }
+
+    async fn credentials_of(&self, labels: Labels) -> Result<Credentials, Error> {
         let first = match model::settings::ADMIN_PASSWORD.is_set(&labels) {
             true => None,
             false => Some(self.first().await?),
@@ -290,7 +324,7 @@ impl Access {
         match join_key.as_ref().filter(|_| is_meant) {
             Some(key) => Ok(password::first(key)),
             None => Err(Error::Conflict(
-                "This cluster has no password yet. Run bramble password on one of its boards to create one."
+                "This cluster has no password yet. Run bramble password --new on one of its boards."
                     .to_owned(),
             )),
         }

@@ -68,6 +68,17 @@ impl Credentials {
         Some((*role, credential.text()))
     }
 
+    /// True if a password is the password for routes. `labels`: of the cluster's spec. Takes a while.
+    pub fn opens_routes(labels: &Labels, password: &Hidden<String>) -> bool {
+        let record = model::settings::ROUTES_PASSWORD.get(labels);
+        record.is_some_and(|record| password::matches(&record, password.reveal()))
+    }
+
+    /// The role that a password opens. Takes a while.
+    pub fn role_of(&self, password: &Hidden<String>) -> Option<AccessRole> {
+        self.opened_by(password.reveal()).map(|(role, _)| role)
+    }
+
     /// Another role than this one that a password opens already. Whoever signed in with it would get the greater of the two. Takes a while.
     pub fn other_role(&self, password: &Hidden<String>, role: AccessRole) -> Option<AccessRole> {
         let mut others = self.0.iter().filter(|(other, _)| **other != role);

@@ -10,5 +10,6 @@ pub mod device;
 pub mod files;
 pub mod put_back;
 pub mod shutdown;
+pub mod token;
 pub mod update;
 pub mod volume;

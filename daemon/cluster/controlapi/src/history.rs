@@ -2,8 +2,10 @@
 
 use crate::ClusterView;
 use management::OperationState;
+use model::settings::{self, ROUTES_PASSWORD, ROUTES_TOKENS};
 use model::{
-    EntryType, Event, HistoryEntry, HistoryPage, OperationId, ServiceSpec, Severity, TaskId, TaskState,
+    AccessRole, ClusterSpec, EntryType, Event, HistoryEntry, HistoryPage, OperationId, ServiceSpec, Severity,
+    TaskId, TaskState,
 };
 use state::Key;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -32,6 +34,15 @@ pub fn between(
     for key in after.view.changed_since(&before.view) {
         match key {
             Key::Task(id) => drop(tasks.insert(id)),
+            Key::Cluster => {
+                let by = authors.iter().find(|(known, _)| *known == key);
+                let clusters = before.view.cluster().zip(after.view.cluster());
+                let changes = clusters.map(|(old, new)| changes_of_credentials(&old.spec, &new.spec));
+                entries.extend(changes.into_iter().flatten().map(|message| HistoryEntry {
+                    by: by.map(|(_, author)| author.clone()),
+                    ..HistoryEntry::event(after.now, "cluster", "", "update", message)
+                }));
+            }
             Key::Operation(ref id) => {
                 let by = authors
                     .iter()
@@ -90,6 +101,28 @@ fn of_event(
     })
 }
 
+/// The changes of passwords and tokens. Every role reads the history, so tokens are not named.
+fn changes_of_credentials(old: &ClusterSpec, new: &ClusterSpec) -> Vec<String> {
+    let roles = AccessRole::ALL
+        .into_iter()
+        .map(|role| (settings::password(role), format!("the role {role}")));
+    let mut changes = Vec::new();
+    for (setting, holder) in roles.chain([(ROUTES_PASSWORD, "routes".to_owned())]) {
+        if setting.get(old) != setting.get(new) {
+            let verb = if setting.is_set(new) { "changed" } else { "removed" };
+            changes.push(format!("the password for {holder} was {verb}"));
+        }
+    }
+    let [old, new] = [old, new].map(|spec| ROUTES_TOKENS.get(spec).unwrap_or_default());
+    for (tokens, others, verb) in [(&new, &old, "created"), (&old, &new, "revoked")] {
+        let apps = tokens
+            .missing_in(others)
+            .map(|token| token.app.as_deref().unwrap_or("all apps"));
+        changes.extend(apps.map(|app| format!("a token for {app} was {verb}")));
+    }
+    changes
+}
+
 fn is_public(spec: Option<&ServiceSpec>) -> bool {
     spec.is_some_and(|spec| !spec::LabelOptions::checked(&spec.labels).reach.is_lan())
 }
@@ -105,6 +138,12 @@ fn changes_of_guards(old: &ServiceSpec, new: &ServiceSpec) -> Vec<String> {
             "opened to the internet",
         ),
         (old.sign_in, new.sign_in, "sign-in added", "sign-in removed"),
+        (
+            old.lan_is_exempt && new.sign_in,
+            new.lan_is_exempt,
+            "sign-in only from the internet",
+            "sign-in for the LAN too",
+        ),
         (
             old.is_tunnel,
             new.is_tunnel,

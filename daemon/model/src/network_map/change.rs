@@ -236,6 +236,8 @@ mod tests {
     fn route() -> Route {
         Route {
             sign_in: None,
+            lan_is_exempt: false,
+            app: None,
             name: "photos.local".to_owned(),
             service: "s".into(),
             port: 80,

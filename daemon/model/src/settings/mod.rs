@@ -17,6 +17,7 @@ pub use values::{HostName, PublicUrl, TimeZoneName, Value};
 
 use crate::errdefs::Error;
 use crate::route::AddressList;
+use crate::sign_in::{SignedOut, Tokens};
 use crate::{
     AccessRole, AppUpdateMode, ClusterSpec, FloatingSetting, Labels, SecretSpec, TrustedWorkers, VolumeDriver,
 };
@@ -81,6 +82,10 @@ table! {
     VIEW_PASSWORD: String = "bramble.web_password.view", Admins;
     /// The hash of the password for routes with a sign-in.
     ROUTES_PASSWORD: String = "bramble.routes_password", Admins;
+    /// The hashes of the tokens for those routes.
+    ROUTES_TOKENS: Tokens = "bramble.routes_tokens", Admins;
+    /// The sessions that have signed out of those routes.
+    ROUTES_SIGNED_OUT: SignedOut = "bramble.routes_signed_out", Admins;
 }
 
 /// The setting with a role's password.
@@ -261,6 +266,8 @@ mod tests {
         let secret = [
             "bramble.backup.repository",
             "bramble.routes_password",
+            "bramble.routes_signed_out",
+            "bramble.routes_tokens",
             "bramble.web_password",
             "bramble.web_password.deploy",
             "bramble.web_password.view",

@@ -1,6 +1,7 @@
 //! The types of settings' values.
 
 use crate::route::AddressList;
+use crate::sign_in::{SignedOut, Tokens};
 use crate::{AppUpdateMode, FloatingSetting, Timestamp, TrustedWorkers, VolumeDriver};
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -41,6 +42,8 @@ values! {
     TrustedWorkers: TrustedWorkers::ALLOWED, TrustedWorkers::parse;
     VolumeDriver: VolumeDriver::ALLOWED, VolumeDriver::parse;
     PublicUrl: "an http or https URL without a login or a query", public_url;
+    Tokens: "a list as bramble token writes it", Tokens::from_label;
+    SignedOut: "a list of sessions as the boards write it", SignedOut::from_label;
     TimeZoneName: "a time zone such as Europe/Berlin", time_zone;
 }
 

@@ -6,7 +6,7 @@ use exec::{Error, NetworkFailure, Networking, Sandbox, SandboxOptions};
 use model::network_map::NetworkMap;
 use model::route::Routing;
 use model::{Backoff, Subnet, TaskId, WireguardKey};
-use proxy::{Supervisor, Table};
+use proxy::{Reports, Supervisor, Table};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,19 +34,21 @@ impl RoutedNetworking {
     ///
     /// # Errors
     /// If the daemon's executable can't be inspected.
-    pub async fn open(network: Network, run_dir: &Path, port_80: Option<u16>) -> std::io::Result<Self> {
+    pub async fn open(
+        network: Network,
+        run_dir: &Path,
+        port_80: Option<u16>,
+    ) -> std::io::Result<(Self, Reports)> {
+        let (proxy, reports) = Supervisor::open(run_dir).await?;
         let (tables, requests) = mpsc::channel(1);
-        tokio::spawn(supervise(
-            Supervisor::open(run_dir).await?,
-            network.clone(),
-            requests,
-        ));
-        Ok(Self {
+        tokio::spawn(supervise(proxy, network.clone(), requests));
+        let routed = Self {
             routing: watch::Sender::new(network.saved_routing.clone()),
             network,
             tables,
             port_80,
-        })
+        };
+        Ok((routed, reports))
     }
 
     /// Follows the routing of the newest map.

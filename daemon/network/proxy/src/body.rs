@@ -1,7 +1,9 @@
-//! Bodies of requests and responses. Both are streamed, and never buffered.
+//! Bodies of requests and responses. Both are streamed, unless the proxy itself reads them.
 
 use crate::progress::{Exchange, Progress};
-use bytes::{Buf, Bytes};
+use crate::sign_in::Revocation;
+use bytes::{Buf, BufMut as _, Bytes};
+use http_body_util::BodyExt as _;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use parking_lot::Mutex;
 use std::error::Error;
@@ -11,12 +13,28 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::sync::Notify;
-use tokio::time::{Sleep, timeout};
+use tokio::time::{Instant, Sleep, timeout, timeout_at};
 
 /// The longest pause in a request's body.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// The wait for `100 Continue`, which a server may never send.
 const CONTINUE_TIMEOUT: Duration = Duration::from_secs(2);
+/// For a body that the proxy reads itself.
+const READ_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Reads a whole body. None if it breaks off, is late, or has more than `limit` bytes.
+pub async fn read_small<B: Body + Unpin>(mut body: B, limit: usize) -> Option<Vec<u8>> {
+    let (mut all, deadline) = (Vec::<u8>::new(), Instant::now() + READ_TIMEOUT);
+    while let Some(frame) = timeout_at(deadline, body.frame()).await.ok()? {
+        if let Ok(data) = frame.ok()?.into_data() {
+            if all.len() + data.remaining() > limit {
+                return None;
+            }
+            all.put(data);
+        }
+    }
+    Some(all)
+}
 
 /// A client's request body, which can be offered to several backends until one of them begins to read it.
 pub struct Offer {
@@ -108,7 +126,11 @@ impl Body for Upload {
 /// The body of a response to a client.
 pub enum Reply {
     /// A backend's.
-    Relayed { body: Incoming, exchange: Arc<Exchange> },
+    Relayed {
+        body: Incoming,
+        exchange: Arc<Exchange>,
+        revocation: Option<Revocation>,
+    },
     /// The proxy's own.
     Text(Option<Bytes>),
 }
@@ -135,15 +157,25 @@ impl Buf for Chunk {
 
 impl Body for Reply {
     type Data = Chunk;
-    type Error = hyper::Error;
+    type Error = io::Error;
 
     fn poll_frame(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Chunk>, Self::Error>>> {
         match self.get_mut() {
-            Self::Relayed { body, exchange } => {
-                let frame = Pin::new(body).poll_frame(cx);
+            Self::Relayed {
+                body,
+                exchange,
+                revocation,
+            } => {
+                if revocation
+                    .take_if(|revoked| revoked.as_mut().poll(cx).is_ready())
+                    .is_some()
+                {
+                    return Poll::Ready(Some(Err(io::ErrorKind::PermissionDenied.into())));
+                }
+                let frame = Pin::new(body).poll_frame(cx).map_err(io::Error::other);
                 exchange.set_awaits_client(frame.is_ready());
                 frame.map_ok(|frame| frame.map_data(|bytes| Chunk(bytes, Some(exchange.clone()))))
             }

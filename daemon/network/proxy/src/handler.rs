@@ -5,6 +5,8 @@ use crate::body::{Offer, Reply};
 use crate::connector::Stream;
 use crate::headers;
 use crate::progress::{Exchange, Progress};
+use crate::sign_in::anonymous::Anonymous;
+use crate::sign_in::{Revocation, Verdict, Visit, token};
 use crate::site::Site;
 use crate::visitor::{PeerKind, Visitor};
 use admission::Ticket;
@@ -78,13 +80,33 @@ pub async fn answer(site: &Site, client: &Arc<Client>, request: Request<Incoming
     if head.uri.path() == model::https::PROBE_PATH {
         return text(StatusCode::OK, "");
     }
-    let open_paths = site.open_paths(&name);
-    if open_paths.is_some_and(|open| !site.sign_in.admits(&name, open, visitor, &mut head)) {
-        return Box::pin(site.sign_in.answer(&name, visitor, &head, body)).await;
+    let guard = site.guard(&name);
+    let (mut revocation, mut anonymous) = (None, None);
+    if let Some(guard) = guard {
+        let visit = Visit {
+            site,
+            name: &name,
+            guard,
+            visitor,
+        };
+        match site.sign_in.judge(visit, &mut head, !body.is_end_stream()) {
+            Verdict::Pass(until) => revocation = until,
+            Verdict::Filter(kind) => {
+                Anonymous::filter_request(&mut head);
+                anonymous = Some(kind);
+            }
+            Verdict::Stop(refusal) => return Box::pin(site.sign_in.answer(visit, refusal, head, body)).await,
+        }
+    } else if site.has_tokens && head.headers.contains_key(header::AUTHORIZATION) {
+        // Phones go on sending their token to an app whose sign-in was removed.
+        token::take(&mut head.headers);
     }
-    let relayed = relay(backends, (client, visitor), &authority, head, body).await;
+    let relayed = relay(backends, (client, visitor), &authority, head, body, revocation).await;
     let mut response = relayed.unwrap_or_else(|failure| explain(&failure, &name));
-    if open_paths.is_some() {
+    if let Some(kind) = anonymous {
+        return Box::pin(kind.filter_response(response)).await;
+    }
+    if guard.is_some() {
         // A tunnel's cache must not pass the response on to clients that have not signed in.
         response
             .headers_mut()
@@ -99,6 +121,7 @@ async fn relay(
     authority: &Authority,
     mut head: Parts,
     body: Incoming,
+    revocation: Option<Revocation>,
 ) -> Result<Response<Reply>, Failure> {
     let seat = backends.admit(&client.ticket, visitor)?;
     let asks_upgrade = headers::for_backend(&mut head.headers, authority, visitor);
@@ -112,14 +135,23 @@ async fn relay(
     *response.version_mut() = Version::HTTP_11;
     if response.status() != StatusCode::SWITCHING_PROTOCOLS {
         let exchange = Exchange::new(client.progress.clone(), seat);
-        return Ok(response.map(|body| Reply::Relayed { body, exchange }));
+        return Ok(response.map(|body| Reply::Relayed {
+            body,
+            exchange,
+            revocation,
+        }));
     }
     let (upgrade, protocol) = upgrade.zip(protocol).ok_or(Failure::Broken)?;
     let (client, backend) = (client.clone(), hyper::upgrade::on(&mut response));
+    let revoked: Revocation = match revocation {
+        Some(revocation) => revocation,
+        None => Box::pin(std::future::pending()),
+    };
     tokio::spawn(async move {
         tokio::select! {
             _ = tunnel(upgrade, backend) => {}
             () = seat.ended() => {}
+            () = revoked => {}
         }
         drop(client);
     });

@@ -1,5 +1,6 @@
 //! Rewrites headers between a client's connection and a backend's. Pure.
 
+use crate::sign_in::token;
 use crate::visitor::Visitor;
 use http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use http::request::Parts;
@@ -87,15 +88,15 @@ pub fn remove_hop_by_hop(headers: &mut HeaderMap) {
     });
 }
 
-/// True for headers that backends trust to come from the proxy. CGI-style servers read `_` as `-`, and `Proxy` as `HTTP_PROXY`.
+/// True for headers that backends trust to come from the proxy, or that are meant for the proxy. CGI-style servers read `_` as `-`, and `Proxy` as `HTTP_PROXY`.
 fn is_reserved(name: &str) -> bool {
     if name.contains('_') {
         return is_reserved(&name.replace('_', "-"));
     }
-    name.starts_with("x-forwarded-") || matches!(name, "forwarded" | "x-real-ip" | "proxy")
+    name.starts_with("x-forwarded-") || matches!(name, "forwarded" | "x-real-ip" | "proxy" | token::HEADER)
 }
 
-fn remove_where(headers: &mut HeaderMap, unwanted: impl Fn(&str) -> bool) {
+pub fn remove_where(headers: &mut HeaderMap, unwanted: impl Fn(&str) -> bool) {
     let names = headers.keys().filter(|name| unwanted(name.as_str()));
     for name in names.cloned().collect::<Vec<_>>() {
         headers.remove(name);

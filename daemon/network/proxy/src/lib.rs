@@ -27,7 +27,7 @@ mod table;
 mod visitor;
 
 pub use process::run;
-pub use supervisor::Supervisor;
+pub use supervisor::{Reports, Supervisor};
 pub use table::Table;
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use crate::certificates::provider;
 use crate::handler::{self, Client};
 use crate::linger::Lingering;
 use crate::process::RETRY_DELAY;
+use crate::sign_in::SignIn;
 use crate::site::Site;
 use crate::table::Update;
 use crate::visitor::{PeerKind, Visitor};
@@ -121,6 +122,10 @@ impl Listeners {
             .send_if_modified(|old| old.replace(site.proxies.clone()).as_ref() != Some(&site.proxies));
         *self.shared.site.lock() = Arc::new(site);
         problems
+    }
+
+    pub fn sign_in(&self) -> Arc<SignIn> {
+        self.shared.site().sign_in.clone()
     }
 
     /// Stops accepting connections, and waits for the requests in flight.

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::pin::pin;
 use std::time::Duration;
 use tokio::net::{UnixListener, UnixStream};
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 
 /// Its kind of [`companion`], and its subcommand.
 pub const KIND: &str = "proxy";
@@ -41,10 +41,11 @@ async fn follow(control: UnixListener, listeners: &Listeners, mut log: mpsc::Rec
     let mut daemon: Option<UnixStream> = None;
     let mut has_table = false;
     let mut warning = None;
+    let sign_in = listeners.sign_in();
     loop {
         let next = async {
             match &mut daemon {
-                Some(daemon) => next_update(daemon, &mut log, &mut warning).await,
+                Some(daemon) => next_update(daemon, &mut log, &mut warning, &sign_in.news).await,
                 None => std::future::pending().await,
             }
         };
@@ -65,6 +66,7 @@ async fn follow(control: UnixListener, listeners: &Listeners, mut log: mpsc::Rec
                 let (ports, problems) = (listeners.ports, listeners.update(update));
                 let later = std::iter::from_fn(|| log.try_recv().ok());
                 let warnings = warning.take().into_iter().chain(later).collect();
+                let (guesses, signed_out) = sign_in.take_report();
                 // If the daemon is gone, the next read fails.
                 let _ = send(
                     daemon,
@@ -72,6 +74,8 @@ async fn follow(control: UnixListener, listeners: &Listeners, mut log: mpsc::Rec
                         ports,
                         problems,
                         warnings,
+                        guesses,
+                        signed_out,
                     },
                 )
                 .await;
@@ -82,17 +86,19 @@ async fn follow(control: UnixListener, listeners: &Listeners, mut log: mpsc::Rec
     }
 }
 
-/// Receives the next update. Meanwhile, the first warning makes the proxy ring for an update, whose answer takes the warnings along.
+/// Receives the next update. Meanwhile, the first warning or news of the sign-in makes the proxy ring for an update, whose answer takes both along.
 async fn next_update(
     daemon: &mut UnixStream,
     log: &mut mpsc::Receiver<String>,
     first: &mut Option<String>,
+    news: &Notify,
 ) -> io::Result<Option<Update>> {
     let (mut reader, mut writer) = daemon.split();
     let mut update = pin!(receive(&mut reader));
     tokio::select! {
         update = &mut update => return update,
         Some(warning) = log.recv(), if first.is_none() => *first = Some(warning),
+        () = news.notified() => {}
     }
     ring(&mut writer).await?;
     update.await

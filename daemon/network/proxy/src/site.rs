@@ -3,7 +3,7 @@
 use crate::backends::{Backend, Backends};
 use crate::certificates::Certificates;
 use crate::sign_in::SignIn;
-use crate::table::Update;
+use crate::table::{Guard, Update};
 use model::route::{Reach, TrustedProxies};
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
@@ -13,15 +13,15 @@ use std::sync::Arc;
 struct Host {
     reach: Reach,
     backends: Backends,
-    /// With a sign-in, the paths that are exempt.
-    open_paths: Option<Vec<String>>,
+    guard: Option<Guard>,
 }
 
 /// The table in force. Requests keep the site that they began with.
 #[derive(Default)]
 pub struct Site {
     hosts: HashMap<String, Host>,
-    pub sign_in: SignIn,
+    pub sign_in: Arc<SignIn>,
+    pub has_tokens: bool,
     pub proxies: TrustedProxies,
     pub fallback: Option<Backends>,
     pub certificates: Arc<Certificates>,
@@ -49,7 +49,7 @@ impl Site {
                 Host {
                     reach: host.reach,
                     backends,
-                    open_paths: host.sign_in,
+                    guard: host.sign_in,
                 },
             );
         }
@@ -63,9 +63,13 @@ impl Site {
             ),
             None => ((self.certificates.clone(), Vec::new()), self.challenges.clone()),
         };
+        let has_tokens = !update.tokens.is_empty();
+        self.sign_in
+            .update(update.password, update.tokens, &update.signed_out);
         let site = Self {
             hosts,
-            sign_in: self.sign_in.updated(update.password),
+            sign_in: self.sign_in.clone(),
+            has_tokens,
             proxies: update.proxies,
             fallback,
             certificates,
@@ -80,9 +84,20 @@ impl Site {
         (is_on_lan || host.reach == Reach::Internet).then_some(&host.backends)
     }
 
-    /// If a name has a sign-in, the paths that are exempt from it.
-    pub fn open_paths(&self, name: &str) -> Option<&Vec<String>> {
-        self.hosts.get(name)?.open_paths.as_ref()
+    /// The sign-in of a name.
+    pub fn guard(&self, name: &str) -> Option<&Guard> {
+        self.hosts.get(name)?.guard.as_ref()
+    }
+
+    /// The names with a sign-in that belong to the same app as `guard`, and answer such a client.
+    pub fn guarded_names(&self, guard: &Guard, is_on_lan: bool) -> Vec<&str> {
+        let is_same_app = |other: &Guard| other.app.is_some() && other.app == guard.app;
+        let names = self.hosts.keys().map(String::as_str);
+        names
+            .filter(|name| {
+                self.guard(name).is_some_and(is_same_app) && self.backends(name, is_on_lan).is_some()
+            })
+            .collect()
     }
 
     /// True if anything is served to clients outside the LAN.

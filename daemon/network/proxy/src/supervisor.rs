@@ -4,8 +4,21 @@ use crate::process::KIND;
 use crate::table::{Table, Updated};
 use companion::{Connection, Launcher};
 use model::route::ProxyPorts;
+use model::sign_in::SignedOut;
 use std::io;
 use std::path::Path;
+use tokio::sync::{mpsc, watch};
+
+/// Guesses that wait for the history. Further guesses are dropped.
+const MAX_GUESSES: usize = 32;
+
+/// The proxy's reports about its sign-in.
+pub struct Reports {
+    /// Messages for the history about wrong passwords and tokens.
+    pub guesses: mpsc::Receiver<String>,
+    /// Changes when the cluster's list lacks sessions that have signed out at this board.
+    pub signed_out: watch::Receiver<SignedOut>,
+}
 
 /// The daemon's handle to the proxy. The process keeps running when the handle is dropped.
 pub struct Supervisor {
@@ -15,8 +28,10 @@ pub struct Supervisor {
     applied: Option<(Table, ProxyPorts)>,
     /// False until processes of other versions have been shut down.
     is_alone: bool,
-    /// True if the process has warnings for the log.
+    /// True if the process has warnings or reports.
     has_rung: bool,
+    guesses: mpsc::Sender<String>,
+    signed_out: watch::Sender<SignedOut>,
 }
 
 impl Supervisor {
@@ -24,15 +39,26 @@ impl Supervisor {
     ///
     /// # Errors
     /// If the daemon's executable can't be inspected.
-    pub async fn open(folder: &Path) -> io::Result<Self> {
+    pub async fn open(folder: &Path) -> io::Result<(Self, Reports)> {
         let launcher = Launcher::new(KIND, folder, vec![KIND.to_owned()])?;
-        Ok(Self {
+        let (guesses, received) = mpsc::channel(MAX_GUESSES);
+        let (signed_out, followed) = watch::channel(SignedOut::default());
+        let supervisor = Self {
             connection: launcher.find().await,
             launcher,
             applied: None,
             is_alone: false,
             has_rung: false,
-        })
+            guesses,
+            signed_out,
+        };
+        Ok((
+            supervisor,
+            Reports {
+                guesses: received,
+                signed_out: followed,
+            },
+        ))
     }
 
     /// Makes the proxy serve a table, and starts the process if necessary. Returns its ports, or `None` for a table without routes.
@@ -60,7 +86,16 @@ impl Supervisor {
                 ports,
                 problems,
                 warnings,
+                guesses,
+                signed_out,
             }) => {
+                for guess in guesses {
+                    let _ = self.guesses.try_send(guess);
+                }
+                if let Some(new) = signed_out {
+                    self.signed_out
+                        .send_if_modified(|old| std::mem::replace(old, new.clone()) != new);
+                }
                 for warning in warnings {
                     tracing::warn!(warning, "the proxy reports");
                 }
@@ -91,7 +126,7 @@ impl Supervisor {
         }
     }
 
-    /// Waits until [`Self::serve`] must be called again: the process has warnings for the log, or has exited. True if it has exited. Cancel safe.
+    /// Waits until [`Self::serve`] must be called again: the process has warnings or reports, or has exited. True if it has exited. Cancel safe.
     pub async fn exits_or_rings(&mut self) -> bool {
         self.has_rung = match &mut self.connection {
             Some(connection) => connection.rings().await,

@@ -2,6 +2,7 @@
 
 use model::network_map::NetworkMap;
 use model::route::{Https, ProxyPorts, Reach, TrustedProxies};
+use model::sign_in::{SignedOut, Tokens};
 use model::{Hidden, ServiceId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,8 @@ pub struct Table {
     pub(crate) https: Https,
     pub(crate) proxies: TrustedProxies,
     pub(crate) password: Option<Hidden<String>>,
+    pub(crate) tokens: Tokens,
+    pub(crate) signed_out: SignedOut,
 }
 
 /// The tasks behind one name.
@@ -23,8 +26,17 @@ pub struct Table {
 pub(crate) struct Host {
     pub reach: Reach,
     pub backends: BTreeSet<SocketAddr>,
-    /// Present if clients must sign in first: the paths that are exempt.
-    pub sign_in: Option<Vec<String>>,
+    /// Present if clients must sign in first.
+    pub sign_in: Option<Guard>,
+}
+
+/// The sign-in of one name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Guard {
+    pub open_paths: Vec<String>,
+    pub lan_is_exempt: bool,
+    /// None if several apps share the name.
+    pub app: Option<String>,
 }
 
 /// A request to the proxy. Certificates are only sent when they have changed.
@@ -35,6 +47,8 @@ pub(crate) struct Update {
     pub https: Option<Https>,
     pub proxies: TrustedProxies,
     pub password: Option<Hidden<String>>,
+    pub tokens: Tokens,
+    pub signed_out: SignedOut,
 }
 
 /// The proxy's answer, once new requests follow the update.
@@ -45,6 +59,10 @@ pub(crate) struct Updated {
     pub problems: Vec<String>,
     /// The proxy's log since its last answer.
     pub warnings: Vec<String>,
+    /// The history's messages about wrong passwords and tokens, since the last answer.
+    pub guesses: Vec<String>,
+    /// The sessions that have signed out, if the update lacked any.
+    pub signed_out: Option<SignedOut>,
 }
 
 impl Table {
@@ -74,9 +92,16 @@ impl Table {
             // Standalone containers may share a name. None of them is exposed further than its own label says.
             host.reach = host.reach.min(route.reach);
             if let Some(paths) = &route.sign_in {
-                host.sign_in
-                    .get_or_insert_with(|| paths.clone())
-                    .retain(|path| paths.contains(path));
+                let guard = host.sign_in.get_or_insert_with(|| Guard {
+                    open_paths: paths.clone(),
+                    lan_is_exempt: true,
+                    app: route.app.clone(),
+                });
+                guard.open_paths.retain(|path| paths.contains(path));
+                guard.lan_is_exempt &= route.lan_is_exempt;
+                if guard.app != route.app {
+                    guard.app = None;
+                }
             }
             let addresses = healthy.get(&route.service).into_iter().flatten();
             host.backends
@@ -88,6 +113,8 @@ impl Table {
             https: routing.https.clone(),
             proxies: routing.proxies.clone(),
             password: routing.password.clone(),
+            tokens: routing.tokens.clone(),
+            signed_out: routing.signed_out.clone(),
         }
     }
 
@@ -100,6 +127,8 @@ impl Table {
             https: (!is_known).then(|| self.https.clone()),
             proxies: self.proxies.clone(),
             password: self.password.clone(),
+            tokens: self.tokens.clone(),
+            signed_out: self.signed_out.clone(),
         }
     }
 }
@@ -132,6 +161,8 @@ mod tests {
             port,
             reach,
             sign_in: (service == "a").then(Vec::new),
+            lan_is_exempt: false,
+            app: None,
         };
         let network = |ingress, endpoints| Overlay {
             ingress,

@@ -2,12 +2,14 @@
 
 use crate::backends::{BUFFER, LAN_REQUESTS};
 use crate::listener::Listeners;
-use crate::table::{Host, Update};
+use crate::table::{Guard, Host, Update};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use model::Hidden;
 use model::route::{Https, Reach, ServedCertificate};
+use model::sign_in::{SignedOut, Token, Tokens};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -38,6 +40,8 @@ fn update(hosts: &[(&str, &[SocketAddr])], https: Https) -> Update {
         https: Some(https),
         proxies: Default::default(),
         password: None,
+        tokens: Tokens::default(),
+        signed_out: SignedOut::default(),
     }
 }
 
@@ -436,6 +440,14 @@ async fn screens_of_cancelled_requests_leave_a_download_alone() {
     read_until(&mut stream, "the film").await;
 }
 
+fn guard() -> Guard {
+    Guard {
+        open_paths: vec!["/api".to_owned()],
+        lan_is_exempt: false,
+        app: Some("b".to_owned()),
+    }
+}
+
 /// A proxy whose route `a.local` is private, and whose route `b.local` is public and has a sign-in, except below `/api`.
 fn guarded(backend: SocketAddr, named: &str) -> Listeners {
     let mut update = update(
@@ -443,7 +455,7 @@ fn guarded(backend: SocketAddr, named: &str) -> Listeners {
         Https::default(),
     );
     let public = update.hosts.get_mut("b.local").unwrap();
-    (public.reach, public.sign_in) = (Reach::Internet, Some(vec!["/api".to_owned()]));
+    (public.reach, public.sign_in) = (Reach::Internet, Some(guard()));
     update.password = Some(Hidden::new(
         model::password::record(&Hidden::new("open sesame".to_owned())).unwrap(),
     ));
@@ -502,6 +514,124 @@ async fn a_guarded_route_passes_only_sessions_and_open_paths() {
     read_until(&mut client, "cache-control: private").await;
     let _client = get(&proxy, "b.local", "/api/ping").await;
     assert!(next(&listener).await.1.starts_with("GET /api/ping "));
+
+    let cookie = format!("cookie: {cookie}\r\n");
+    let upgrade = "connection: Upgrade\r\nupgrade: websocket\r\n";
+    let mut socket = ask_guarded(&proxy, "GET /", &format!("{cookie}{upgrade}")).await;
+    let (mut task, _) = next(&listener).await;
+    write(
+        &mut task,
+        &format!("HTTP/1.1 101 Switching Protocols\r\n{upgrade}\r\n"),
+    )
+    .await;
+    assert_eq!(status(&mut socket).await, "101");
+    for (line, code) in [
+        ("POST /.bramble/sign-out", "200"),
+        ("GET /", "401"),
+        ("GET /api/%2e./x", "400"),
+    ] {
+        assert_eq!(
+            status(&mut ask_guarded(&proxy, line, &cookie).await).await,
+            code,
+            "{line}"
+        );
+    }
+    assert!(timeout(PATIENCE, socket.read_u8()).await.in_time().is_err());
+    assert_eq!(
+        proxy.sign_in().take_report().0,
+        ["127.0.0.1 gave a wrong password at b.local"]
+    );
+}
+
+async fn ask_guarded(proxy: &Listeners, line: &str, headers: &str) -> TcpStream {
+    ask(
+        proxy,
+        &format!("{line} HTTP/1.1\r\nhost: b.local\r\n{headers}\r\n"),
+    )
+    .await
+}
+
+/// The route `b.local` with a sign-in and no password.
+fn with_tokens(backend: SocketAddr, tokens: Vec<Token>) -> Update {
+    let mut update = update(&[("b.local", &[backend])], Https::default());
+    update.hosts.get_mut("b.local").unwrap().sign_in = Some(guard());
+    Update {
+        tokens: Tokens(tokens),
+        ..update
+    }
+}
+
+#[tokio::test]
+async fn a_token_opens_its_app_until_it_is_revoked() {
+    let ((listener, address), proxy) = (backend().await, proxy(&[]));
+    let [(own, secret), (other, foreign)] = ["b", "c"]
+        .map(|app| Token::generate(app, Some(app.to_owned()), model::Timestamp::UNIX_EPOCH).unwrap());
+    proxy.update(with_tokens(address, vec![own, other]));
+    let header = |secret: &Hidden<String>| {
+        format!(
+            "x-bramble-token: {}\r\nauthorization: Bearer own\r\n",
+            secret.reveal()
+        )
+    };
+    let mut refused = ask_guarded(&proxy, "GET /", &header(&foreign)).await;
+    read_until(&mut refused, "www-authenticate: Basic").await;
+
+    let basic = BASE64_STANDARD.encode(format!("ann:{}", secret.reveal()));
+    let _client = ask_guarded(&proxy, "GET /", &format!("authorization: Basic {basic}\r\n")).await;
+    let (_task, head) = next(&listener).await;
+    assert!(!head.contains("authorization"), "{head}");
+
+    let mut client = ask_guarded(&proxy, "GET /events", &header(&secret)).await;
+    let (mut task, head) = next(&listener).await;
+    assert!(
+        head.contains("authorization: Bearer own") && !head.contains("bramble"),
+        "{head}"
+    );
+    write(&mut task, "HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\nfirst").await;
+    read_until(&mut client, "first").await;
+    proxy.update(with_tokens(address, Vec::new()));
+    assert!(timeout(PATIENCE, client.read_u8()).await.in_time().is_err());
+}
+
+#[tokio::test]
+async fn preflights_and_manifests_reveal_nothing_else() {
+    let ((listener, address), proxy) = (backend().await, proxy(&[]));
+    proxy.update(with_tokens(address, Vec::new()));
+    let headers = "origin: http://b.local\r\naccess-control-request-method: PUT\r\nx-method: delete\r\nconnection: close\r\n";
+    for (line, body, expected) in [
+        ("OPTIONS /items?delete", "secret", "access-control-max-age: 5"),
+        (
+            "GET /manifest.json?delete",
+            r#"{"name":"secret"}"#,
+            "401 Unauthorized",
+        ),
+        (
+            "GET /manifest.json",
+            r#"{"name":"B","start_url":"/"}"#,
+            "start_url",
+        ),
+    ] {
+        let mut client = ask_guarded(&proxy, line, headers).await;
+        let (mut task, head) = next(&listener).await;
+        assert!(!head.contains("delete"), "{head}");
+        write(
+            &mut task,
+            &format!("HTTP/1.0 200 OK\r\nset-cookie: secret\r\naccess-control-max-age: 5\r\n\r\n{body}"),
+        )
+        .await;
+        drop(task);
+        let mut response = String::new();
+        timeout(PATIENCE, client.read_to_string(&mut response))
+            .await
+            .in_time()
+            .unwrap();
+        assert!(
+            response.contains(expected) && !response.contains("secret"),
+            "{response}"
+        );
+    }
+    let mut foreign = ask_guarded(&proxy, "OPTIONS /", &headers.replace("b.local", "example.org")).await;
+    assert_eq!(status(&mut foreign).await, "403");
 }
 
 #[tokio::test]

@@ -38,6 +38,8 @@ pub fn routes_of(service: &Service) -> Vec<Route> {
         port: wanted.port.unwrap_or_else(|| default_port(&service.spec)),
         reach: options.reach,
         sign_in: options.sign_in.then(|| options.open_paths.clone()),
+        lan_is_exempt: options.lan_is_exempt,
+        app: options.sign_in.then(|| service.app().to_owned()),
     };
     options.routes.iter().cloned().map(route).collect()
 }

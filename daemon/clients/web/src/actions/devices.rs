@@ -1,4 +1,4 @@
-//! Actions on the devices of the VPN, and on the password for apps.
+//! Actions on the devices of the VPN, and on the password and the tokens for apps.
 
 use super::Context;
 use crate::form::{Fields, Reply};
@@ -6,8 +6,8 @@ use crate::html;
 use crate::refusal::{Refusal, at};
 use management::api;
 use model::errdefs::Error;
-use model::settings::{HostName, ROUTES_PASSWORD, Value as _};
-use model::{AccessRole, ClusterSpec, Hidden, password};
+use model::settings::{HostName, Value as _};
+use model::{AccessRole, Hidden};
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Admin)?;
@@ -22,13 +22,17 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         }
         "password" => {
             let typed = Hidden::new(form.required("password")?.to_owned());
-            let record = tokio::task::spawn_blocking(move || password::record(&typed)).await;
-            let record = record
-                .map_err(Error::internal)?
-                .map_err(|why| at("password")(Error::Invalid(why)))?;
-            let set = |spec: &mut ClusterSpec| ROUTES_PASSWORD.set(spec, Some(record.clone()));
-            context.engine.change("/swarm", set).await?;
+            Box::pin(context.page.access.set_routes_password(typed)).await?;
             Ok("The password for apps is set.".into())
+        }
+        "create-token" => {
+            let creation =
+                workflows::token::create(&context.engine, form.required("name")?, form.optional("app"));
+            Ok(Reply::Shown(html::tokens::created(&Box::pin(creation).await?)))
+        }
+        "revoke-token" => {
+            Box::pin(workflows::token::revoke(&context.engine, form.required("name")?)).await?;
+            Ok("The token is revoked.".into())
         }
         _ => Err(form.unknown().into()),
     }

@@ -51,10 +51,7 @@ impl SpecChange {
             )),
             "close-ports" => Ok(Self::ClosePorts),
             "route" => Ok(Self::Label(ROUTE_LABEL, form.optional("value"))),
-            "sign-in" => Ok(Self::Label(
-                SIGN_IN_LABEL,
-                form.is_set("value").then(|| "true".to_owned()),
-            )),
+            "sign-in" => Ok(Self::Label(SIGN_IN_LABEL, form.optional("value"))),
             "reach" => Ok(Self::Label(
                 REACH_LABEL,
                 form.is_set("value").then(|| "internet".to_owned()),

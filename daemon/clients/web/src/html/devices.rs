@@ -9,7 +9,7 @@ use model::password::MIN_LENGTH;
 use model::remote::{RemoteStatus, VpnDevice};
 use workflows::device::{Added, notes};
 
-const TO: &str = "/act/devices";
+pub(super) const TO: &str = "/act/devices";
 
 pub(super) fn tab(view: &View<'_>) -> Markup {
     let status = match view.call(api::devices()) {
@@ -29,6 +29,7 @@ pub(super) fn tab(view: &View<'_>) -> Markup {
         (section("apps-password", "Apps that ask for a sign-in", html! {
             div.card { (Target(TO, &[]).line("apps-password-form", &password, ("password", "Set"))) }
         }))
+        (section("tokens", "Tokens for phone apps", super::tokens::list_and_form(view)))
     }
 }
 

@@ -17,6 +17,11 @@ use model::{Service, UPDATE_LABEL, short_digest};
 /// Explains what changing a container's image does.
 const ANOTHER_IMAGE: &str = "Data that the container has written outside its volumes is lost. The container keeps running until its \
      board has the new image, and rolls back if the update fails.";
+const SIGN_IN: [(&str, &str); 3] = [
+    ("", "Never"),
+    ("internet", "Only from the internet"),
+    ("true", "Always"),
+];
 const UPDATES: [(&str, &str); 3] = [
     ("", "Do nothing"),
     ("notify", "Tell me"),
@@ -248,7 +253,7 @@ fn service_settings(view: &View<'_>, service: &Service, target: Target<'_>) -> M
         }
         (target.line(&id("route"), &route, ("route", "Save")))
         @if !label(spec::ROUTE_LABEL).is_empty() {
-            (target.line(&id("sign-in"), &check_box("Ask for the password for apps at this address", "value", label(spec::SIGN_IN_LABEL) == "true"), ("sign-in", "Save")))
+            (target.line(&id("sign-in"), &select("Ask for the password for apps at this address", "value", &SIGN_IN, label(spec::SIGN_IN_LABEL).trim()), ("sign-in", "Save")))
             @if view.is_admin() {
                 @let is_open = label(spec::owner_settings::REACH_LABEL) == "internet";
                 (target.line(&id("reach"), &check_box(&crate::port_notes::reach_label(&service.spec), "value", is_open), ("reach", "Save")))

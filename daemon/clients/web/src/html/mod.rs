@@ -31,6 +31,7 @@ mod secrets;
 mod shell;
 mod storage;
 mod summary;
+pub(crate) mod tokens;
 mod trust;
 pub(crate) mod update;
 mod volume;

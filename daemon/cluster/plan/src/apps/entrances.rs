@@ -34,7 +34,9 @@ pub fn entrances(view: &View, service: &Service) -> Vec<Entrance> {
 fn own_entrances(view: &View, service: &Service) -> Vec<Entrance> {
     let routes = spec::routes_of(service).into_iter();
     let mut all: Vec<Entrance> = routes.map(|route| of_route(view, route)).collect();
-    let has_sign_in = all.iter().any(|route| route.sign_in.is_some());
+    let has_sign_in = all
+        .iter()
+        .any(|route| route.sign_in.is_some() && !route.lan_is_exempt);
     let exposure = PortExposure::of(&service.spec);
     all.extend(
         numbered_ports(service)
@@ -58,6 +60,7 @@ fn of_route(view: &View, route: Route) -> Entrance {
         audience,
         through,
         sign_in: route.sign_in,
+        lan_is_exempt: route.lan_is_exempt,
         ..Entrance::default()
     }
 }

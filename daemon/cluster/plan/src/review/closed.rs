@@ -35,7 +35,7 @@ pub(crate) fn limit_exposure(earlier: &mut Service, newest: &[&Service]) {
         .map(|heir| LabelOptions::checked(&heir.spec.labels))
         .unwrap_or_default();
     if new.sign_in && !routes.is_empty() {
-        require_sign_in(&mut earlier.spec, &own, &new.open_paths);
+        require_sign_in(&mut earlier.spec, &own, &new);
     }
     if !own.reach.is_lan() {
         let is_kept = |name: &str| newest.iter().any(|one| serves(one, name));
@@ -74,8 +74,16 @@ fn set_label(spec: &mut ServiceSpec, key: &str, value: &str) {
     };
 }
 
-/// Only the paths that both specs exempt stay without a sign-in.
-fn require_sign_in(spec: &mut ServiceSpec, own: &LabelOptions, exempt: &[String]) {
+/// Only the paths and the clients that both specs exempt stay without a sign-in.
+fn require_sign_in(spec: &mut ServiceSpec, own: &LabelOptions, new: &LabelOptions) {
+    if !own.sign_in || own.lan_is_exempt {
+        set_label(
+            spec,
+            SIGN_IN_LABEL,
+            if new.lan_is_exempt { "internet" } else { "true" },
+        );
+    }
+    let exempt = &new.open_paths;
     if own.sign_in && own.open_paths.iter().all(|path| is_below(path, exempt)) {
         return;
     }
@@ -83,7 +91,6 @@ fn require_sign_in(spec: &mut ServiceSpec, own: &LabelOptions, exempt: &[String]
     let common =
         all.filter(|path| is_below(path, exempt) && (!own.sign_in || is_below(path, &own.open_paths)));
     let common: BTreeSet<&str> = common.map(String::as_str).collect();
-    set_label(spec, SIGN_IN_LABEL, "true");
     set_label(spec, EXCEPT_LABEL, &Vec::from_iter(common).join(","));
 }
 
@@ -231,6 +238,17 @@ mod tests {
             ),
             ("reach=internet 81", "reach=internet 82", "reach=internet 81"),
             ("reach=internet 81", "reach=internet route=a sign_in=true", "81"),
+            (
+                "route=a sign_in=internet",
+                "route=a sign_in=true",
+                "route=a sign_in=true",
+            ),
+            (
+                "route=a sign_in=true",
+                "route=a sign_in=internet",
+                "route=a sign_in=true",
+            ),
+            ("route=a", "route=a sign_in=internet", "route=a sign_in=internet"),
             ("", "tunnel=true", "tunnel=true"),
             (
                 "privileged=true /var/run/docker.sock /srv/photos",

@@ -46,16 +46,19 @@ pub(crate) fn consequences(
             let mut routes = theirs.iter().filter(|one| one.kind == EntranceKind::Route);
             is_renamed || routes.any(|route| new.iter().any(|one| one.name == route.name))
         });
-        let exempt = old
+        let guard = old
             .iter()
             .chain(inherited.flat_map(|(_, theirs)| theirs))
-            .find_map(|one| one.sign_in.clone());
+            .find(|one| one.sign_in.is_some());
+        let exempt = guard.and_then(|one| one.sign_in.clone());
+        let asked_lan = guard.is_some_and(|one| !one.lan_is_exempt);
         let change = Change {
             service,
             previous,
             old,
             new,
             exempt,
+            asked_lan,
             role,
             is_stored,
         };
@@ -145,6 +148,8 @@ struct Change<'a> {
     new: Vec<Entrance>,
     /// Present if its program had a sign-in: the paths that were exempt.
     exempt: Option<Vec<String>>,
+    /// True if that sign-in asked the LAN too.
+    asked_lan: bool,
     role: AccessRole,
     is_stored: bool,
 }
@@ -200,13 +205,14 @@ impl Change<'_> {
         Some(exposure(self.service, verdict, subject, text))
     }
 
-    /// A sign-in that is removed, or has more exempt paths. Ports beside a sign-in that stays are for [`Self::bypass`].
+    /// A sign-in that is removed, no longer asks the LAN, or has more exempt paths. Ports beside a sign-in that stays are for [`Self::bypass`].
     fn weaker_sign_in(&self) -> Option<Consequence> {
         let has_routes = self.new.iter().any(|new| new.kind == EntranceKind::Route);
         let weaker = self.new.iter().filter(|new| {
-            new.audience == Audience::Lan
-                && (new.kind == EntranceKind::Route || !has_routes)
-                && self.loses_proof(new)
+            self.asked_lan && new.lan_is_exempt
+                || new.audience == Audience::Lan
+                    && (new.kind == EntranceKind::Route || !has_routes)
+                    && self.loses_proof(new)
         });
         let weaker: Vec<&Entrance> = weaker.collect();
         let text = format!(
@@ -354,6 +360,11 @@ mod tests {
         let changes = [
             ("", "web route=a 81:80"),
             ("", "web host"),
+            ("web route=a open sign_in=internet", "web route=a open guarded"),
+            (
+                "web route=a open sign_in=internet",
+                "web route=a open sign_in=internet 81:80",
+            ),
             ("", "web tunnel=true"),
             ("web tunnel=true", "renamed tunnel=true"),
             ("web route=a,b open 81:80", "web route=a open"),
@@ -392,6 +403,7 @@ mod tests {
         let guarded = "web route=a open guarded sign_in.except=/api 81:80";
         let changes = [
             (guarded, "web route=a open"),
+            ("web route=a open sign_in=internet", "web route=a open"),
             (guarded, "web route=a open guarded sign_in.except=/apis"),
             (guarded, "web open 81:80"),
             (guarded, "web route=a open guarded 80:80"),
@@ -410,6 +422,7 @@ mod tests {
         let changes = [
             ("web route=a open guarded", "web route=a"),
             ("web route=a guarded", "web 81:80"),
+            ("web route=a open guarded", "web route=a open sign_in=internet"),
             ("web route=a 81:3001", "web route=a 81:3001 guarded"),
             ("", "web route=a:3001 guarded 4000-4099:3000:host"),
         ];

@@ -1,241 +1,203 @@
-//! The sign-in before a route: a form that asks for the cluster's password for routes.
+//! The sign-in before a route. Browsers give the cluster's password for routes and get a session; other programs send a token.
 //!
-//! The form is posted to the wanted path below [`FORM_PATH`], which no program gets. A right password leads back to that path.
+//! [`SignIn::judge`] decides on each request. [`SignIn::answer`] serves the requests that do not pass, and the sign-in's own paths.
 
+pub mod anonymous;
+mod endpoints;
+mod guesses;
+mod pages;
+mod paths;
 mod session;
+pub mod token;
 
-use crate::body::Reply;
-use crate::handler::text;
+pub use pages::Refusal;
+
+use crate::site::Site;
+use crate::table::Guard;
 use crate::visitor::Visitor;
 use admission::SignInThrottle;
-use http::header::{self, HeaderValue};
+use anonymous::Anonymous;
+use guesses::Guesses;
 use http::request::Parts;
-use http::uri::PathAndQuery;
-use http::{Method, Response, StatusCode};
-use http_body_util::{BodyExt as _, Limited};
-use hyper::body::Incoming;
-use maud::{DOCTYPE, PreEscaped, html};
-use model::password::Check;
+use model::sign_in::{SessionId, SignedOut, Tokens};
 use model::{Hidden, Timestamp};
 use session::{Scope, Sessions};
+use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::Mutex;
-use tokio::time::{Instant, timeout};
+use tokio::sync::{Mutex, Notify, watch};
+use tokio::time::Instant;
 
-const FORM_PATH: &str = "/.bramble/sign-in";
-/// The largest form, in bytes.
-const MAX_FORM: usize = 2048;
-/// For the form's arrival, and for the checks of earlier forms.
-const TIMEOUT: Duration = Duration::from_secs(15);
-/// The rounds of a check between two turns of other requests: about a millisecond on a Pi 3.
-const ROUNDS_AT_ONCE: u32 = 200;
-const STYLE: &str = ":root{color-scheme:light dark}body{font:1rem system-ui;max-width:20rem;margin:20vh auto 0;padding:1rem}\
-    h1{font-size:1.4rem;overflow-wrap:anywhere}input,button{font:inherit;box-sizing:border-box;width:100%;margin:.4rem 0;padding:.6rem}";
+/// Completes when the session or token of an admitted request is no longer valid.
+pub type Revocation = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// The password, and the wrong guesses so far.
+/// The state of the sign-in, which outlives tables.
 #[derive(Default)]
 pub struct SignIn {
-    password: Option<(Hidden<String>, Sessions)>,
+    credentials: watch::Sender<Credentials>,
     /// Of the internet and of the LAN. Each is locked during a check, so the internet can't lock the LAN out, nor guess in parallel.
-    guesses: Arc<[Mutex<SignInThrottle>; 2]>,
+    throttles: [Mutex<SignInThrottle>; 2],
+    guesses: parking_lot::Mutex<Guesses>,
+    /// Notified when [`Self::take_report`] has news for the daemon.
+    pub news: Notify,
 }
 
-/// Why a visitor gets the form.
-enum Refusal {
-    NoSession,
-    WrongPassword,
-    Wait(Duration),
-    NoPassword,
-    NoTls,
+#[derive(Default)]
+struct Credentials {
+    password: Option<Arc<Password>>,
+    tokens: Tokens,
+    /// The cluster's list, with the sign-outs at this board.
+    signed_out: SignedOut,
+    /// True while the cluster's list lacks some of those.
+    has_unstored: bool,
+}
+
+struct Password {
+    record: Hidden<String>,
+    sessions: Sessions,
+}
+
+/// A request's visitor and route.
+#[derive(Clone, Copy)]
+pub struct Visit<'a> {
+    pub site: &'a Site,
+    pub name: &'a str,
+    pub guard: &'a Guard,
+    pub visitor: Visitor,
+}
+
+impl Visit<'_> {
+    fn scope(&self) -> Scope<'_> {
+        Scope {
+            name: self.name,
+            is_tls: self.visitor.is_tls,
+        }
+    }
+
+    /// True if a secret would cross the internet in the clear.
+    fn is_exposed(&self) -> bool {
+        !self.visitor.is_on_lan && !self.visitor.is_tls
+    }
+}
+
+/// The decision on a request.
+pub enum Verdict {
+    /// It passes to the program; without a revocation if it needs no proof.
+    Pass(Option<Revocation>),
+    /// A part of the request passes, and a part of the response.
+    Filter(Anonymous),
+    /// The sign-in answers.
+    Stop(Refusal),
 }
 
 impl SignIn {
-    /// The same guesses with the record of another password.
-    pub fn updated(&self, record: Option<Hidden<String>>) -> Self {
-        let sessions = record.as_ref().map(|record| Sessions::of(record.reveal()));
-        Self {
-            password: record.zip(sessions),
-            guesses: self.guesses.clone(),
-        }
+    /// Applies the cluster's credentials, to open connections too.
+    pub fn update(&self, record: Option<Hidden<String>>, tokens: Tokens, signed_out: &SignedOut) {
+        self.credentials.send_modify(|known| {
+            known.password = record.map(|record| {
+                Arc::new(Password {
+                    sessions: Sessions::of(record.reveal()),
+                    record,
+                })
+            });
+            known.tokens = tokens;
+            known.signed_out.merge(signed_out);
+            known.has_unstored = known.signed_out != *signed_out;
+        });
     }
 
-    /// True if a request may pass to the program. Removes its session from the headers.
-    pub fn admits(&self, name: &str, open_paths: &[String], visitor: Visitor, head: &mut Parts) -> bool {
-        let (tokens, path) = (session::take_tokens(&mut head.headers), head.uri.path());
-        let (scope, now) = (
-            Scope {
-                name,
-                is_tls: visitor.is_tls,
-            },
-            Timestamp::now().as_second(),
-        );
-        let has_session =
-            |(_, sessions): &(_, Sessions)| tokens.iter().any(|token| sessions.accepts(token, scope, now));
-        !path.starts_with(FORM_PATH)
-            && (is_open(path, open_paths) || self.password.as_ref().is_some_and(has_session))
-    }
-
-    /// Answers a request that was not admitted.
-    pub async fn answer(
-        &self,
-        name: &str,
-        visitor: Visitor,
-        head: &Parts,
-        body: Incoming,
-    ) -> Response<Reply> {
-        let asked = head.uri.path_and_query().map_or("/", PathAndQuery::as_str);
-        let posted = asked.strip_prefix(FORM_PATH);
-        // Browsers take a path with two slashes for another site.
-        let target = format!("/{}", posted.unwrap_or(asked).trim_start_matches(['/', '\\']));
-        let refusal = match &self.password {
-            None => Refusal::NoPassword,
-            Some(_) if !visitor.is_on_lan && !visitor.is_tls => Refusal::NoTls,
-            Some((record, sessions)) if posted.is_some() && head.method == Method::POST => {
-                match self.check(record, visitor, body).await {
-                    Ok(()) => {
-                        let scope = Scope {
-                            name,
-                            is_tls: visitor.is_tls,
-                        };
-                        return welcome(sessions.begin(scope, Timestamp::now().as_second()), target);
-                    }
-                    Err(refusal) => refusal,
-                }
-            }
-            Some(_) => Refusal::NoSession,
-        };
-        form(name, &target, &refusal)
-    }
-
-    async fn check(&self, record: &Hidden<String>, visitor: Visitor, body: Incoming) -> Result<(), Refusal> {
-        let form = timeout(TIMEOUT, Limited::new(body, MAX_FORM).collect()).await;
-        let form = form
-            .ok()
-            .and_then(Result::ok)
-            .ok_or(Refusal::NoSession)?
-            .to_bytes();
-        let (_, password) = form_urlencoded::parse(&form)
-            .find(|(name, _)| name == "password")
-            .ok_or(Refusal::NoSession)?;
-        let turn = timeout(TIMEOUT, self.guesses[usize::from(visitor.is_on_lan)].lock()).await;
-        let mut guesses = turn.map_err(|_| Refusal::Wait(TIMEOUT))?;
-        if let Some(wait) = guesses.wait(visitor.address, Instant::now()) {
-            return Err(Refusal::Wait(wait));
-        }
-        // Counted first, because a client that hangs up cancels the check.
-        guesses.wrong(visitor.address, Instant::now());
-        let mut check = Check::begin(record.reveal(), &password).ok_or(Refusal::WrongPassword)?;
-        loop {
-            match check.advance(ROUNDS_AT_ONCE) {
-                None => tokio::task::yield_now().await,
-                Some(false) => return Err(Refusal::WrongPassword),
-                Some(true) => break,
-            }
-        }
-        guesses.right(visitor.address);
-        Ok(())
-    }
-}
-
-/// True for a path at or below an open one, unless a program could decode or normalize it into another path.
-fn is_open(path: &str, open_paths: &[String]) -> bool {
-    let is_below = |open: &String| {
-        path.strip_prefix(open.as_str())
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-    };
-    let is_ambiguous = || {
-        let path = path.to_ascii_lowercase();
-        ["..", "\\", "%2e", "%2f", "%5c", "%25", "%0"]
-            .iter()
-            .any(|part| path.contains(part))
-    };
-    open_paths.iter().any(is_below) && !is_ambiguous()
-}
-
-fn welcome(cookie: String, target: String) -> Response<Reply> {
-    let mut response = text(StatusCode::SEE_OTHER, "Signed in.\n");
-    for (name, value) in [(header::SET_COOKIE, cookie), (header::LOCATION, target)] {
-        response
-            .headers_mut()
-            .extend(HeaderValue::try_from(value).ok().map(|value| (name, value)));
-    }
-    response
-}
-
-fn form(name: &str, target: &str, refusal: &Refusal) -> Response<Reply> {
-    let (status, note) = match refusal {
-        Refusal::NoSession => (StatusCode::UNAUTHORIZED, String::new()),
-        Refusal::WrongPassword => (StatusCode::UNAUTHORIZED, "The password is wrong.".to_owned()),
-        Refusal::Wait(time) => (
-            StatusCode::TOO_MANY_REQUESTS,
-            format!("Too many attempts. Try again in {} s.", time.as_secs() + 1),
-        ),
-        Refusal::NoPassword => (
-            StatusCode::FORBIDDEN,
-            "Nobody can sign in until an administrator sets the password for apps.".to_owned(),
-        ),
-        Refusal::NoTls => (
-            StatusCode::FORBIDDEN,
-            "Signing in from the internet needs HTTPS.".to_owned(),
-        ),
-    };
-    let page = html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                title { "Sign in to " (name) }
-                style { (PreEscaped(STYLE)) }
-            }
-            body { main {
-                h1 { "Sign in to " (name) }
-                @if !note.is_empty() { p role="alert" { (note) } }
-                @if status != StatusCode::FORBIDDEN {
-                    form method="post" action={ (FORM_PATH) (target) } {
-                        label { "Password for apps" input type="password" name="password" autocomplete="current-password" required autofocus; }
-                        button { "Sign in" }
-                    }
-                }
-            } }
-        }
-    };
-    let mut response = text(status, page.into_string());
-    for (name, value) in [
-        (header::CONTENT_TYPE, "text/html; charset=utf-8"),
+    /// The guesses since the last report, and the sign-outs if the cluster lacks any.
+    pub fn take_report(&self) -> (Vec<String>, Option<SignedOut>) {
+        let known = self.credentials.borrow();
         (
-            header::CONTENT_SECURITY_POLICY,
-            "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'",
-        ),
-    ] {
-        response
-            .headers_mut()
-            .insert(name, HeaderValue::from_static(value));
+            self.guesses.lock().take(),
+            known.has_unstored.then(|| known.signed_out.clone()),
+        )
     }
-    response
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_spelling_leads_out_of_an_open_path() {
-        let open = ["/api".to_owned()];
-        for path in ["/api", "/api/", "/api/albums/my%20cat.jpg"] {
-            assert!(is_open(path, &open), "{path}");
+    /// Decides on a request. A request that passes has lost its session and its token.
+    pub fn judge(&self, visit: Visit<'_>, head: &mut Parts, has_body: bool) -> Verdict {
+        if endpoints::is_own(head.uri.path()) {
+            return Verdict::Stop(Refusal::NoSession);
         }
-        for path in [
-            "/",
-            "/apis",
-            "//api",
-            "/api/../admin",
-            "/api/%2E%2e/admin",
-            "/api/.%252e/admin",
-            "/api/.%09./admin",
-            "/api/..;/admin",
-        ] {
-            assert!(!is_open(path, &open), "{path}");
+        let (cookies, token) = (
+            session::take_cookies(&mut head.headers),
+            token::take(&mut head.headers),
+        );
+        let is_open = paths::is_below(head.uri.path(), &visit.guard.open_paths);
+        if visit.guard.lan_is_exempt && visit.visitor.is_on_lan
+            || is_open && !paths::may_lead_up(head.uri.path())
+        {
+            return Verdict::Pass(None);
+        }
+        if let Some((id, password)) = self.session(&cookies, visit.scope()) {
+            return self.pass_while(move |known| {
+                known
+                    .password
+                    .as_ref()
+                    .is_some_and(|now| now.record == password.record)
+                    && !known.signed_out.contains(id)
+            });
+        }
+        match token {
+            _ if visit.is_exposed() => Verdict::Stop(Refusal::NoTls),
+            Some(hash) => self.judge_token(visit, hash),
+            None if is_open => Verdict::Stop(Refusal::AmbiguousPath),
+            None => match Anonymous::of(visit, head).filter(|_| !has_body) {
+                Some(kind) => Verdict::Filter(kind),
+                None => Verdict::Stop(Refusal::NoSession),
+            },
+        }
+    }
+
+    /// Tokens are too long to be guessed, so a phone that retries with a revoked token throttles nobody.
+    fn judge_token(&self, visit: Visit<'_>, hash: String) -> Verdict {
+        let app = visit.guard.app.clone();
+        let is_valid = move |known: &Credentials| {
+            known
+                .tokens
+                .0
+                .iter()
+                .any(|token| token.hash == hash && token.opens(app.as_deref()))
+        };
+        if is_valid(&self.credentials.borrow()) {
+            return self.pass_while(is_valid);
+        }
+        self.note_guess(visit, "token");
+        Verdict::Stop(Refusal::WrongToken)
+    }
+
+    fn pass_while(&self, is_valid: impl Fn(&Credentials) -> bool + Send + Sync + 'static) -> Verdict {
+        let mut credentials = self.credentials.subscribe();
+        Verdict::Pass(Some(Box::pin(async move {
+            loop {
+                let holds = is_valid(&credentials.borrow_and_update());
+                if !holds || credentials.changed().await.is_err() {
+                    return;
+                }
+            }
+        })))
+    }
+
+    /// The current session among a request's cookies.
+    fn session(&self, cookies: &[String], scope: Scope<'_>) -> Option<(SessionId, Arc<Password>)> {
+        let (known, now) = (self.credentials.borrow(), Timestamp::now().as_second());
+        let password = known.password.as_ref()?;
+        let mut signed = cookies
+            .iter()
+            .filter_map(|cookie| password.sessions.verify(cookie, scope, now));
+        Some((
+            signed.find(|id| !known.signed_out.contains(*id))?,
+            password.clone(),
+        ))
+    }
+
+    fn note_guess(&self, visit: Visit<'_>, secret: &'static str) {
+        if self
+            .guesses
+            .lock()
+            .note(visit.visitor.address, secret, visit.name, Instant::now())
+        {
+            self.news.notify_one();
         }
     }
 }

@@ -1,7 +1,9 @@
-//! Sessions as signed cookies, which every board can check by itself. Pure.
+//! Sessions as signed cookies, which every board can check by itself.
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use http::header::{COOKIE, HeaderMap, HeaderValue};
+use model::password::random_bytes;
+use model::sign_in::SessionId;
 use ring::hmac::{self, HMAC_SHA256, Key};
 
 /// A session's lifetime, in seconds.
@@ -30,50 +32,68 @@ impl Sessions {
         ))
     }
 
-    /// The value of `Set-Cookie` for a new session. `now`: seconds since 1970.
-    pub fn begin(&self, scope: Scope<'_>, now: i64) -> String {
-        let end = now + LIFE;
-        let signature = BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&self.0, claim(scope, end).as_bytes()));
-        let (name, secure) = (
-            NAMES[usize::from(scope.is_tls)],
-            if scope.is_tls { "; Secure" } else { "" },
-        );
-        format!("{name}={end}.{signature}; Max-Age={LIFE}; Path=/; HttpOnly; SameSite=Lax{secure}")
+    /// The value of a session's cookie. Boards of protocol 3, which know no sign-outs, refuse it because of the nonce.
+    pub fn sign(&self, id: SessionId, scope: Scope<'_>) -> String {
+        let signature = BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&self.0, claim(scope, id).as_bytes()));
+        format!("{}.{signature}.{}", id.end, id.nonce)
     }
 
-    /// True if a token is that of a current session.
-    pub fn accepts(&self, token: &str, scope: Scope<'_>, now: i64) -> bool {
-        let verified = || {
-            let (end, signature) = token.split_once('.')?;
-            // The upper limit keeps a board whose clock is in 1970 from accepting every session that has expired.
-            let end = end
-                .parse()
-                .ok()
-                .filter(|end| (now..now + LIFE + CLOCK_SKEW).contains(end))?;
-            let signature = BASE64_URL_SAFE_NO_PAD.decode(signature).ok()?;
-            hmac::verify(&self.0, claim(scope, end).as_bytes(), &signature).ok()
+    /// The session of a cookie's value, unless that is forged or has expired.
+    pub fn verify(&self, cookie: &str, scope: Scope<'_>, now: i64) -> Option<SessionId> {
+        let (end, rest) = cookie.split_once('.')?;
+        let (signature, nonce) = rest.split_once('.').unwrap_or((rest, "0"));
+        let id = SessionId {
+            end: end.parse().ok()?,
+            nonce: nonce.parse().ok()?,
         };
-        verified().is_some()
+        let signature = BASE64_URL_SAFE_NO_PAD.decode(signature).ok()?;
+        hmac::verify(&self.0, claim(scope, id).as_bytes(), &signature).ok()?;
+        // The upper limit keeps a board whose clock is in 1970 from accepting every session that has expired.
+        (now..now + LIFE + CLOCK_SKEW).contains(&id.end).then_some(id)
     }
 }
 
-fn claim(scope: Scope<'_>, end: i64) -> String {
-    format!("{} {} {end}", scope.name, scope.is_tls)
+fn claim(Scope { name, is_tls }: Scope<'_>, SessionId { end, nonce }: SessionId) -> String {
+    match nonce {
+        0 => format!("{name} {is_tls} {end}"),
+        _ => format!("{name} {is_tls} {end} {nonce}"),
+    }
 }
 
-/// Takes the sessions' cookies out of a request, so that the program can't leak them. Returns their tokens.
-pub fn take_tokens(headers: &mut HeaderMap) -> Vec<String> {
-    let (mut tokens, mut others) = (Vec::new(), Vec::new());
+/// A new session. `now`: seconds since 1970. The nonce only tells the sessions of one second apart.
+pub fn begin(now: i64) -> SessionId {
+    SessionId {
+        end: now + LIFE,
+        nonce: random_bytes::<4>().map_or(1, u32::from_be_bytes),
+    }
+}
+
+/// The value of `Set-Cookie`. An empty `value` removes the cookie.
+pub fn set_cookie(value: &str, scope: Scope<'_>) -> String {
+    let name = NAMES[usize::from(scope.is_tls)];
+    let life = if value.is_empty() { 0 } else { LIFE };
+    let secure = if scope.is_tls { "; Secure" } else { "" };
+    format!("{name}={value}; Max-Age={life}; Path=/; HttpOnly; SameSite=Lax{secure}")
+}
+
+/// True for two different names that end in the same two labels. Browsers send no cookies with calls between other names.
+pub fn are_siblings(one: &str, other: &str) -> bool {
+    one != other && one.rsplit('.').take(2).eq(other.rsplit('.').take(2))
+}
+
+/// Takes the sessions' cookies out of a request, so that the program can't leak them. Returns their values.
+pub fn take_cookies(headers: &mut HeaderMap) -> Vec<String> {
+    let (mut values, mut others) = (Vec::new(), Vec::new());
     let lines = headers.get_all(COOKIE).into_iter();
     for cookie in lines
         .flat_map(|line| line.as_bytes().split(|byte| *byte == b';'))
         .map(<[u8]>::trim_ascii)
     {
-        let token = |name: &&str| cookie.strip_prefix(name.as_bytes())?.strip_prefix(b"=");
-        match NAMES.iter().find_map(token) {
-            // A browser has one for each scheme. Each further token would cost a signature.
-            Some(_) if tokens.len() >= 2 * NAMES.len() => {}
-            Some(token) => tokens.push(String::from_utf8_lossy(token).into_owned()),
+        let value = |name: &&str| cookie.strip_prefix(name.as_bytes())?.strip_prefix(b"=");
+        match NAMES.iter().find_map(value) {
+            // A browser has one for each scheme. Each further value would cost a signature.
+            Some(_) if values.len() >= 2 * NAMES.len() => {}
+            Some(value) => values.push(String::from_utf8_lossy(value).into_owned()),
             None => others.push(cookie),
         }
     }
@@ -81,12 +101,29 @@ pub fn take_tokens(headers: &mut HeaderMap) -> Vec<String> {
         Ok(others) if !others.is_empty() => headers.insert(COOKIE, others),
         _ => headers.remove(COOKIE),
     };
-    tokens
+    values
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_cookie_without_a_nonce_stays_valid() {
+        let (sessions, scope) = (
+            Sessions::of("record"),
+            Scope {
+                name: "a.local",
+                is_tls: true,
+            },
+        );
+        let cookie = format!(
+            "100.{}",
+            BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&sessions.0, b"a.local true 100"))
+        );
+        assert!(sessions.verify(&cookie, scope, 0).is_some());
+        assert!(sessions.verify(&format!("{cookie}.1"), scope, 0).is_none());
+    }
 
     #[test]
     fn a_session_is_for_one_route_one_password_and_one_month() {
@@ -97,12 +134,12 @@ mod tests {
                 is_tls: true,
             },
         );
-        let cookie = Sessions::of("record").begin(scope, now);
+        let cookie = set_cookie(&Sessions::of("record").sign(begin(now), scope), scope);
         let line = format!("a=1; {}; b=2", cookie.split(';').next().unwrap());
         let mut headers = HeaderMap::from_iter([(COOKIE, line.parse().unwrap())]);
-        let token = take_tokens(&mut headers).remove(0);
+        let value = take_cookies(&mut headers).remove(0);
         assert_eq!(headers[COOKIE], "a=1; b=2");
-        let accepts = |record, scope, now| Sessions::of(record).accepts(&token, scope, now);
+        let accepts = |record, scope, now| Sessions::of(record).verify(&value, scope, now).is_some();
         assert!(accepts("record", scope, now - 60) && accepts("record", scope, now + LIFE - 1));
         assert!(!accepts("record", scope, now + LIFE + 1) && !accepts("record", scope, 0));
         assert!(!accepts("another record", scope, now));

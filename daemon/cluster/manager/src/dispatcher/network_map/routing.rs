@@ -6,7 +6,7 @@ use imbl::OrdSet;
 use model::https::{Certificate, HttpsSettings};
 use model::remote::RemoteAccess;
 use model::route::{AddressList, Route, Routing, TrustedProxies, TunnelTask};
-use model::settings::{ROUTES_PASSWORD, TRUSTED_PROXIES};
+use model::settings::{ROUTES_PASSWORD, ROUTES_SIGNED_OUT, ROUTES_TOKENS, TRUSTED_PROXIES};
 use model::{BOARD_SUBNET, Hidden, Node, ServiceId, Subnet, Task};
 use state::{Kind, View};
 use std::net::IpAddr;
@@ -88,6 +88,8 @@ pub(super) fn of(inputs: &Inputs, routes: Vec<Route>, has_tunnel: bool, tasks: V
             .setting(ROUTES_PASSWORD)
             .filter(|_| has_sign_in)
             .map(Hidden::new),
+        tokens: view.setting(ROUTES_TOKENS).unwrap_or_default(),
+        signed_out: view.setting(ROUTES_SIGNED_OUT).unwrap_or_default(),
         gateway,
     }
 }
@@ -113,7 +115,7 @@ pub(super) fn for_node(routing: &Arc<Routing>, view: &View, node: Option<&Node>)
     if is_trusted {
         return Arc::new(own);
     }
-    own.password = None;
+    (own.password, own.tokens, own.signed_out) = Default::default();
     own.routes.retain(|route| route.sign_in.is_none());
     if let Some(gateway) = &mut own.gateway {
         gateway.vpn = None;
@@ -155,6 +157,8 @@ mod tests {
             port: 80,
             reach,
             sign_in: sign_in.then(Vec::new),
+            lan_is_exempt: false,
+            app: None,
         };
         let vpn = Vpn {
             key: Hidden::new([1; 32]),
