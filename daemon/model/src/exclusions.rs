@@ -22,6 +22,11 @@ impl Exclusions {
         self.0.is_empty()
     }
 
+    /// True if the other exclusions have all these patterns.
+    pub fn is_subset(&self, other: &Self) -> bool {
+        self.0.is_subset(&other.0)
+    }
+
     /// The patterns, sorted.
     pub fn patterns(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(String::as_str)

@@ -1,7 +1,7 @@
 //! Snapshots that are not pruned until the owner decides: those that a restore has passed over, and those from before a loss of files.
 
 use crate::settings::Value;
-use crate::{AppSnapshot, BackupPlace, SavedSize};
+use crate::{AppSnapshot, BackupPlace, SavedSize, Snapshot};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::fmt;
@@ -68,6 +68,18 @@ impl HeldSnapshots {
         }
     }
 
+    /// The warning for a restore that takes a snapshot from after a loss of files.
+    pub fn loss_notice(&self, chosen: &Snapshot) -> Option<String> {
+        let name = chosen.volume()?;
+        let held = self
+            .0
+            .iter()
+            .rfind(|held| held.lost.is_some() && held.backup.volume == name)?;
+        (held.backup.snapshot != chosen.id && held.backup.time <= chosen.timestamp()).then(|| format!(
+"{name} had lost much of its files before this backup. Its backup from {} is held: bramble backup ls shows how to restore that.",
+held.backup.time.strftime("%Y-%m-%d %H:%M UTC")))
+    }
+
     /// Ends the hold of a passed-over snapshot that was restored, and of its volume's older ones. Only the owner dismisses a loss.
     pub fn release(&mut self, snapshot: &str) {
         let is_meant = |held: &HeldSnapshot| held.lost.is_none() && held.backup.snapshot == snapshot;
@@ -111,12 +123,18 @@ impl AppSnapshot {
 
     /// The same, with this suffix for the new volume's name.
     pub fn restore_command_as(&self, place: BackupPlace, suffix: &str) -> String {
+        // A folder comes back as a volume, whose name can't be a path.
+        let stem = self.volume.replace(
+            |letter: char| !letter.is_ascii_alphanumeric() && !"_.".contains(letter),
+            "-",
+        );
+        let stem = stem.trim_start_matches(['-', '_', '.']);
         format!(
             "bramble restore{} --volume {} --snapshot {} --as {}-{suffix}",
             if place.is_first() { "" } else { " --second" },
-            self.source.as_ref().unwrap_or(&self.volume),
+            shell_words::quote(self.source.as_ref().unwrap_or(&self.volume)),
             self.snapshot.get(..8).unwrap_or(&self.snapshot),
-            self.volume
+            if stem.is_empty() { "folder" } else { stem }
         )
     }
 }
@@ -178,5 +196,34 @@ mod tests {
         held.release("a0");
         held.release("a199");
         assert_eq!((held.0.len(), ids(&held)[0]), (MAX_BEFORE_LOSSES, "a0"));
+    }
+
+    #[test]
+    fn a_folders_loss_is_named_and_restored_as_a_volume() {
+        let backup = AppSnapshot {
+            snapshot: "abc".to_owned(),
+            ..snapshot("/srv/my photos", 60)
+        };
+        assert_eq!(
+            backup.restore_command_as(BackupPlace::First, "before"),
+            "bramble restore --volume '/srv/my photos' --snapshot abc --as srv-my-photos-before"
+        );
+        let held = HeldSnapshots(vec![HeldSnapshot {
+            backup,
+            repository: String::new(),
+            lost: Some(SavedSize::default()),
+        }]);
+        for (name, second, is_named) in [
+            ("/srv/my photos", 90, true),
+            ("/srv/my photos", 30, false),
+            ("db", 90, false),
+        ] {
+            let chosen = Snapshot {
+                path: crate::snapshot_path(name),
+                time: Timestamp::from_second(second).unwrap().to_string(),
+                ..Snapshot::default()
+            };
+            assert_eq!(held.loss_notice(&chosen).is_some(), is_named);
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! The earlier backups with which a volume's next backup is compared, to detect a loss of files.
 
-use crate::Timestamp;
 use crate::settings::Value;
+use crate::{Exclusions, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -41,6 +41,9 @@ pub struct SizedBackup {
     pub time: Timestamp,
     /// The volume's size.
     pub size: SavedSize,
+    /// The paths that the backup left out.
+    #[serde(skip_serializing_if = "Exclusions::is_empty")]
+    pub excluded: Exclusions,
 }
 
 /// The baseline of one volume in one repository. Its snapshots are not pruned.

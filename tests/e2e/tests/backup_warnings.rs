@@ -2,7 +2,7 @@
 
 use crate::data_disks::{command, condition};
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{contains, docker, script};
+use bramble_e2e::{contains, docker, page, script};
 use lab::{Board, Lab, Repository};
 
 #[test]
@@ -37,12 +37,47 @@ fn an_emptied_volume_and_an_old_backup_are_warnings() -> Result<()> {
     lab.part("an emptied volume", || {
         moment_before_loss_survives_prune(lab, board)
     })?;
+    lab.part("a restore of the emptied backup", || {
+        let restored = command(board, "restore --volume photos --as photos-last");
+        contains(&restored.stderr, "had lost much of its files")?;
+        restored.ok().map(drop)
+    })?;
     lab.part("dismissing", || {
         contains(&command(board, "backup release photos").fails()?, "passed over")?;
         contains(&command(board, "backup dismiss photos").ok()?, "expires")?;
         condition(lab, board, "volume-shrunk", false)?;
         contains(&command(board, "backup dismiss photos").fails()?, "no loss")
+    })?;
+    lab.part("the page", || page_marks_and_dismisses(lab, board))?;
+    lab.part("a repository that comes back", || {
+        let init = format!(
+            "backup init --second {}",
+            lab.name().dir().join("drawer").display()
+        );
+        for line in [init.as_str(), "backup album", "backup init --second off"] {
+            command(board, line).ok()?;
+        }
+        contains(&command(board, &init).ok()?, "all backups are kept")
     })
+}
+
+fn page_marks_and_dismisses(lab: &Lab, board: &Board) -> Result<()> {
+    for change in [
+        "for i in $(seq 200); do seq $i >/data/$i.jpg; done",
+        "rm /data/*.jpg",
+    ] {
+        script(board, &format!("docker exec album sh -c '{change}'"))?;
+        command(board, "backup album").ok()?;
+    }
+    let browser = &mut page::open(lab, board)?;
+    page::go(browser, "/apps")?;
+    browser.sees("Has lost files")?;
+    page::go(browser, "/backups")?;
+    browser.sees("See the backup")?;
+    browser.click("main details:has([value=dismiss-loss]) > summary")?;
+    browser.click("main [value=dismiss-loss]")?;
+    condition(lab, board, "volume-shrunk", false)?;
+    Ok(())
 }
 
 fn moment_before_loss_survives_prune(lab: &Lab, board: &Board) -> Result<()> {

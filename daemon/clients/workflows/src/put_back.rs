@@ -68,10 +68,11 @@ pub async fn find_snapshot(
             .notices
             .extend(Box::pin(places::newer_at_second(api_client, &backup)).await);
     }
+    let losses = crate::backup::held::loss_notices(api_client, std::slice::from_ref(&backup)).await;
     Ok(Found {
         settings: found.settings,
         backup,
-        notices: found.notices.into_iter().chain(notice).collect(),
+        notices: found.notices.into_iter().chain(notice).chain(losses).collect(),
     })
 }
 

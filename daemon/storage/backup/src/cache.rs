@@ -16,7 +16,7 @@ use crate::storage::{Files, is_damage};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rustic_core::Id;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io::Result;
 use std::sync::{Arc, OnceLock};
 use tree_packs::TreePacks;
@@ -37,6 +37,7 @@ pub(crate) struct Cache {
     whole: Mutex<WholeFiles>,
     /// The packs of each index file that was read.
     summaries: Mutex<HashMap<Id, Arc<[PackSummary]>>>,
+    quarantined: Mutex<BTreeSet<Id>>,
     trees: TreePacks,
 }
 
@@ -48,6 +49,7 @@ impl Cache {
     pub fn clear(&self) {
         *self.whole.lock() = WholeFiles::default();
         self.summaries.lock().clear();
+        self.quarantined.lock().clear();
         self.trees.clear();
     }
 
@@ -104,14 +106,21 @@ impl Cache {
         self.summaries.lock().get(index).cloned()
     }
 
+    /// The packs that the index files read so far have quarantined.
+    pub fn quarantined(&self) -> BTreeSet<Id> {
+        self.quarantined.lock().clone()
+    }
+
     /// Learns which packs have trees, and where they end. `rustic_core` tells its backend neither.
     pub fn note_index(&self, id: &Id, sealed: &[u8]) {
         if self.summary(id).is_none()
-            && let Some(packs) = self.cipher.get().and_then(|cipher| summary::read(cipher, sealed))
+            && let Some((packs, quarantined)) =
+                self.cipher.get().and_then(|cipher| summary::read(cipher, sealed))
         {
             for pack in packs.iter().filter(|pack| pack.has_trees && !pack.is_marked) {
                 self.trees.announce(pack.id, pack.size);
             }
+            self.quarantined.lock().extend(quarantined);
             self.summaries.lock().insert(*id, packs.into());
         }
     }

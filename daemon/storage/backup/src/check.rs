@@ -223,10 +223,19 @@ impl Opened {
     }
 
     fn repair(&self, damaged_packs: &BTreeSet<Id>) -> Result<Losses, Error> {
-        self.check_may_delete()?;
+        let permission = self.check_may_delete();
+        if matches!(permission, Err(Error::AppendOnly { .. })) {
+            self.quarantine(damaged_packs)?;
+        }
+        permission?;
         let _lock = self.lock(Mode::Exclusive, SHORT_WAIT)?;
         self.complete_index()?;
-        self.replace_packs(damaged_packs)?;
+        self.replace_damaged(damaged_packs)
+    }
+
+    /// Replaces these packs and the quarantined packs, and tags the snapshots that lose files. Needs the exclusive lock, and a complete index.
+    pub(crate) fn replace_damaged(&self, packs: &BTreeSet<Id>) -> Result<Losses, Error> {
+        self.replace_packs(&(packs | &self.storage.cache.quarantined()))?;
         self.discard_damaged(Kind::Snapshot, &self.snapshot_files()?.1)?;
         let (mut losses, lacks_empty_tree) = self.losses()?;
         if lacks_empty_tree {

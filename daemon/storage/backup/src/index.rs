@@ -67,13 +67,15 @@ impl Opened {
 
     /// Lets this process work with a damaged index, without a change to the repository.
     pub(crate) fn patch_index_in_memory(&self) -> Result<(), Error> {
-        let (packs, unreadable) = self.unindexed()?;
+        let (mut packs, unreadable) = self.unindexed()?;
+        let (replaced, replacements) = self.prefer_intact_copies()?;
+        packs.extend(replacements);
         let extra = self.cipher.seal_json(&IndexFile {
             packs,
             ..IndexFile::default()
         })?;
         let mut overlay = self.storage.overlay.lock();
-        overlay.hidden_indexes = unreadable.into_iter().map(|(id, _)| id).collect();
+        overlay.hidden_indexes = unreadable.into_iter().map(|(id, _)| id).chain(replaced).collect();
         overlay.extra_index = Some((id_of(&extra), extra.into()));
         Ok(())
     }

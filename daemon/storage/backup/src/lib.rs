@@ -46,6 +46,7 @@ pub mod place;
 mod problems;
 mod progress;
 mod prune;
+mod quarantine;
 mod repository;
 mod requests;
 mod rest;

@@ -8,7 +8,6 @@ use crate::parallel::{self, SMALL_REQUESTS};
 use crate::repository::Opened;
 use crate::retention::Retention;
 use crate::snapshots::{DAMAGED, in_order, is_own};
-use model::Snapshot;
 use rustic_core::jiff::{Span, Timestamp};
 use rustic_core::repofile::{BlobType, SnapshotFile};
 use rustic_core::{Id, LimitOption, PruneOptions};
@@ -63,7 +62,19 @@ impl Opened {
                 ..Forgotten::default()
             });
         }
-        self.remove_chosen(retention.days, |all| retention.old(all, now))
+        self.remove_chosen(retention.days, |files| {
+            let mut retention = retention.clone();
+            // A repair gives a snapshot another ID, and the cluster still holds it by the first.
+            for file in files {
+                if file
+                    .original
+                    .is_some_and(|id| retention.protected.contains(&id.to_hex().to_string()))
+                {
+                    retention.protected.push(file.id.to_hex().to_string());
+                }
+            }
+            retention.old(&in_order(files.iter()), now)
+        })
     }
 
     /// The same for the snapshots with these IDs, unless other programs made them.
@@ -72,11 +83,10 @@ impl Opened {
     /// If the repository can't be read or written, or is append-only.
     pub fn remove(&self, ids: &[String]) -> Result<Forgotten, Error> {
         self.check_may_delete()?;
-        let named = |all: &[Snapshot]| {
+        let named = |all: &[SnapshotFile]| {
             all.iter()
-                .map(|one| &one.id)
+                .map(|one| one.id.to_hex().to_string())
                 .filter(|id| ids.contains(id))
-                .cloned()
                 .collect()
         };
         self.remove_chosen(0, named)
@@ -95,7 +105,7 @@ impl Opened {
     fn remove_chosen(
         &self,
         days: usize,
-        choose: impl Fn(&[Snapshot]) -> BTreeSet<String>,
+        choose: impl Fn(&[SnapshotFile]) -> BTreeSet<String>,
     ) -> Result<Forgotten, Error> {
         let _lock = match self.lock(Mode::Exclusive, SHORT_WAIT) {
             Err(Error::Locked { holder, .. }) => {
@@ -108,6 +118,10 @@ impl Opened {
         };
         self.storage.remove_released_locks();
         self.complete_index()?;
+        // A prune might keep the damaged copy of a blob, and drop the intact copy.
+        if !self.storage.cache.quarantined().is_empty() {
+            self.replace_damaged(&BTreeSet::new())?;
+        }
         let mut own = self.own_snapshots()?;
         let damaged = Vec::from_iter(own.extract_if(.., |snapshot| snapshot.tags.contains(DAMAGED)));
         let has_damage = !damaged.is_empty();
@@ -115,7 +129,7 @@ impl Opened {
             self.settle_losses(damaged)?;
             own = self.own_snapshots()?;
         }
-        let old = choose(&in_order(own.iter()));
+        let old = choose(&own);
         let ids: Vec<Id> = old.iter().filter_map(|id| id.parse().ok()).collect();
         parallel::map(ids, SMALL_REQUESTS, |id| {
             self.storage.discard(Kind::Snapshot, &id)

@@ -9,7 +9,7 @@ use model::BackupPlace;
 use model::settings::backup::FOREIGN;
 use serde_json::Value;
 use workflows::backup::Settings;
-use workflows::backup::repository::{open, settings_for};
+use workflows::backup::repository::{attach, open, settings_for};
 
 /// Sets the cluster's backup repository.
 ///
@@ -55,7 +55,11 @@ pub(super) async fn init(
     let is_known = Settings::read(api_client)
         .await
         .is_ok_and(|first| first.repository == repository);
-    settings.store(api_client).await?;
+    if let Some(keep) = Box::pin(attach(api_client, &settings, &opened)).await? {
+        println!(
+            "This place has earlier backups of this cluster, so no place is pruned until you set --keep again. It was {keep}.\n"
+        );
+    }
     let wants_schedule = which.is_first() && !no_schedule && (opened.is_new || !is_known);
     // The key is printed even if this fails.
     let scheduled = Box::pin(schedule::set_up(api_client, &opened, wants_schedule))

@@ -8,7 +8,7 @@ use client::ApiClient;
 use management::{OperationSpec, OperationState, RestoreLost};
 use model::{BackupPlace, Node, ReplicatedVolume, is_being_filled};
 use workflows::backup::snapshots::Listing;
-use workflows::backup::{Snapshot, choice, passed_over, places};
+use workflows::backup::{Snapshot, choice, held, passed_over, places};
 use workflows::volume::replicated;
 
 /// Restores all lost volumes for which there is a backup.
@@ -45,6 +45,10 @@ pub(super) async fn run(
     at.notices.iter().for_each(|notice| eprintln!("{notice}"));
     let (backups, place) = (at.backup, at.settings.place);
     let found = last_backups(&lost, &backups);
+    let chosen = Vec::from_iter(found.iter().map(|(_, backup)| Snapshot::clone(backup)));
+    for notice in held::loss_notices(api_client, &chosen).await {
+        println!("{notice}");
+    }
     let volumes: Vec<&ReplicatedVolume> = found.iter().map(|(volume, _)| *volume).collect();
     print!("{}", newer_files(&volumes, &nodes));
     if !is_confirmed {

@@ -199,8 +199,14 @@ async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
             zone,
         )));
     }
-    settings.store(client).await.map_err(refusal)?;
+    let cleared = Box::pin(repository::attach(client, &settings, &opened))
+        .await
+        .map_err(refusal)?;
     let (message, next) = match (opened.is_new, opened.is_on_system_disk) {
+        (false, _) if cleared.is_some() => (
+            "Backups are set up, with those that were there. All are kept until you save the schedule again.",
+            link(&["backups"]),
+        ),
         (false, _) => (
             "Backups are set up, with those that were there.",
             link(&["backups"]),

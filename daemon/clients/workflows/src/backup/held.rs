@@ -1,9 +1,18 @@
-//! Ends the holds of snapshots. The snapshots then expire as all others do.
+//! Names and ends the holds of snapshots. A released snapshot expires as all others do.
 
 use super::Settings;
 use client::ApiClient;
 use model::settings::backup::{BASELINES, HELD};
-use model::{AppSnapshot, HeldSnapshot};
+use model::{AppSnapshot, HeldSnapshot, Snapshot};
+
+/// Warns of the chosen snapshots that are from after a loss of files.
+pub async fn loss_notices(api_client: &ApiClient, chosen: &[Snapshot]) -> Vec<String> {
+    let first = Box::pin(Settings::read(api_client)).await.ok();
+    let held = first
+        .and_then(|first| HELD.get(&first.labels))
+        .unwrap_or_default();
+    chosen.iter().filter_map(|one| held.loss_notice(one)).collect()
+}
 
 /// Releases the chosen snapshots among those that restores have passed over, and returns them.
 ///
@@ -46,6 +55,9 @@ pub async fn forget(api_client: &ApiClient, removed: &[String]) -> anyhow::Resul
     take(&mut first, |one| removed.contains(&one.backup.snapshot));
     let mut baselines = BASELINES.get(&first.labels).unwrap_or_default();
     baselines.0.retain(|one| !removed.contains(&one.last.snapshot));
+    for baseline in &mut baselines.0 {
+        baseline.peak.take_if(|peak| removed.contains(&peak.snapshot));
+    }
     BASELINES.set(&mut first.labels, baselines.into_setting());
     if first.labels != before {
         first.write_labels(api_client).await?;

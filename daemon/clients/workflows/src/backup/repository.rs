@@ -4,8 +4,8 @@ use super::Settings;
 use super::snapshots::{self, Listing};
 use super::{job, key};
 use client::ApiClient;
-use model::BackupPlace;
 use model::settings::backup::{APPEND_ONLY, ID};
+use model::{BackupPlace, Keep};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -101,6 +101,34 @@ pub async fn open(
             .is_some_and(|listing| listing.snapshots.iter().any(|one| listing.is_own(one))),
         of_others: listing.filter(|listing| listing.stranger().is_some()),
     }))
+}
+
+/// Makes an opened repository one of the cluster's places. If it brings backups that the retention would remove, the retention is
+/// cleared, and returned.
+///
+/// # Errors
+/// If the cluster rejects the change.
+pub async fn attach(
+    api_client: &ApiClient,
+    settings: &Settings,
+    opened: &Opened,
+) -> anyhow::Result<Option<Keep>> {
+    let places = Settings::all(api_client).await.unwrap_or_default();
+    let is_known = places.iter().any(|known| match ID.get(&known.labels) {
+        None => known.repository == settings.repository,
+        id => id == ID.get(&settings.labels),
+    });
+    settings.store(api_client).await?;
+    if is_known || !opened.has_own_backups {
+        return Ok(None);
+    }
+    let mut first = Settings::read(api_client).await?;
+    let keep = Keep::of(&first.labels);
+    if keep.is_some() {
+        Keep::store(None, &mut first.labels);
+        first.write_labels(api_client).await?;
+    }
+    Ok(keep)
 }
 
 async fn create(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<Made> {

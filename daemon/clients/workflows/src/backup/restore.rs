@@ -2,7 +2,7 @@
 
 use super::places::{self, Found};
 use super::snapshots::Listing;
-use super::{Snapshot, choice, passed_over, second_attempt};
+use super::{Snapshot, choice, held, passed_over, second_attempt};
 use crate::volume;
 use anyhow::{Context as _, bail, ensure};
 use client::ApiClient;
@@ -91,10 +91,11 @@ pub async fn find(api_client: &ApiClient, wanted: &Wanted<'_>) -> anyhow::Result
     if wanted.replace && wanted.snapshot.is_none() {
         second_attempt::check(api_client, &backup.snapshot).await?;
     }
+    let losses = held::loss_notices(api_client, std::slice::from_ref(&backup.snapshot)).await;
     Ok(Found {
         settings: found.settings,
         backup,
-        notices: [found.notices, defects].concat(),
+        notices: [found.notices, defects, losses].concat(),
     })
 }
 

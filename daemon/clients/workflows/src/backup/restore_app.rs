@@ -1,7 +1,7 @@
 //! Plans the restore of an app: which moment, at which place, and into which volumes.
 
 use super::moment::{self, Moment};
-use super::{Snapshot, passed_over, places, second_attempt};
+use super::{Snapshot, held, passed_over, places, second_attempt};
 use anyhow::{Context as _, ensure};
 use client::ApiClient;
 use management::{AppStatus, RestoreApp, api};
@@ -73,6 +73,8 @@ pub async fn plan(
     let mut planned = Box::pin(assign(api_client, app, service, &found.backup)).await?;
     planned.spec.place = found.settings.place;
     planned.notices.extend(found.notices);
+    let losses = held::loss_notices(api_client, &found.backup.snapshots).await;
+    planned.notices.extend(losses);
     planned
         .notices
         .extend(newer_at_second_place(app).filter(|_| snapshot.is_none() && planned.spec.place.is_first()));

@@ -31,8 +31,9 @@ fn of_passed_over(name: &str, held: &Held) -> Option<Condition> {
         backup.time.strftime(TIME)
     );
     let advice = format!(
-        "\"{}\" restores it beside the volume, \"bramble backup release {name}\" lets it expire",
-        backup.restore_command(*place)
+        "\"{}\" restores it beside the volume, \"bramble backup release {}\" lets it expire",
+        backup.restore_command(*place),
+        shell_words::quote(name)
     );
     let condition = Condition::new(ConditionKind::BackupPassedOver, text).about(Subject::volume(name));
     Some(condition.advise(advice).offer(RemedyAction::ReleaseBackups, name))
@@ -63,8 +64,9 @@ fn of_loss(name: &str, held: &Held) -> Option<Condition> {
         backup.time.strftime(TIME)
     );
     let advice = format!(
-        "\"{}\" restores that backup beside the volume, \"bramble backup dismiss {name}\" lets it expire",
-        backup.restore_command_as(place, "before")
+        "\"{}\" restores that backup beside the volume, \"bramble backup dismiss {}\" lets it expire",
+        backup.restore_command_as(place, "before"),
+        shell_words::quote(name)
     );
     let condition = Condition::new(ConditionKind::VolumeShrunk, text).about(Subject::volume(name));
     Some(

@@ -26,6 +26,8 @@ struct Index {
     packs: Vec<Pack>,
     #[serde(default)]
     packs_to_delete: Vec<Pack>,
+    #[serde(default)]
+    quarantined: Vec<Id>,
 }
 
 #[derive(Deserialize)]
@@ -58,8 +60,8 @@ impl Pack {
     }
 }
 
-/// Returns `None` if the file is damaged.
-pub(super) fn read(cipher: &Cipher, sealed: &[u8]) -> Option<Vec<PackSummary>> {
+/// The listed packs and the quarantined packs; `None` if the file is damaged.
+pub(super) fn read(cipher: &Cipher, sealed: &[u8]) -> Option<(Vec<PackSummary>, Vec<Id>)> {
     let plain = cipher.open(sealed)?;
     let index: Index = match plain.split_first()? {
         (&COMPRESSED, rest) => serde_json::from_slice(&zstd::decode_all(rest).ok()?).ok()?,
@@ -67,5 +69,5 @@ pub(super) fn read(cipher: &Cipher, sealed: &[u8]) -> Option<Vec<PackSummary>> {
     };
     let used = index.packs.iter().map(|pack| pack.summary(false));
     let marked = index.packs_to_delete.iter().map(|pack| pack.summary(true));
-    Some(used.chain(marked).collect())
+    Some((used.chain(marked).collect(), index.quarantined))
 }

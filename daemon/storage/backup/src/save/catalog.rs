@@ -57,6 +57,10 @@ impl Index {
                 index.old.extend(register(&mut index.packs, &pack));
             }
         }
+        let quarantined = opened.storage.cache.quarantined();
+        index
+            .old
+            .retain(|(_, at)| !quarantined.contains(&index.packs[at.pack as usize]));
         index.old.sort_unstable_by_key(|(key, _)| *key);
         Ok(index)
     }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::lock::Mode;
+use rustic_core::repofile::{BlobType, IndexFile};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -88,7 +89,37 @@ fn damage_is_reported_without_half_a_repair() {
         checked.is_unrepaired && checked.damage.concat().contains("append-only"),
         "{checked:?}"
     );
-    assert_eq!(file_counts(&board), before);
+    open_append_only(&board).check(Depth::All).unwrap();
+    // One index file quarantines the pack.
+    assert_eq!(file_counts(&board), [before[0], before[1] + 1, before[2]]);
+}
+
+#[test]
+fn damaged_data_is_saved_again_and_read_from_the_new_copy() {
+    let board = Board::new();
+    save_noise(&board);
+    for pack in board.files(Kind::Pack) {
+        fs::write(pack, "rot").unwrap();
+    }
+    open_append_only(&board).check(Depth::All).unwrap();
+    assert!(board.save().added >= 100_000);
+    assert!(board.save().added < 4096);
+
+    let reader = open_append_only(&board);
+    reader.patch_index_in_memory().unwrap();
+    let quarantined = reader.storage.cache.quarantined();
+    for file in reader.repository.stream_files::<IndexFile>().unwrap() {
+        for pack in file.unwrap().1.packs {
+            assert!(pack.blob_type() == BlobType::Tree || !quarantined.contains(&*pack.id));
+        }
+    }
+
+    board.open().forget_later(1, &[]).unwrap();
+    let checked = board.open().check(Depth::All).unwrap();
+    assert!(
+        checked.damage.is_empty() && checked.last_damaged.is_empty(),
+        "{checked:?}"
+    );
 }
 
 #[test]

@@ -60,6 +60,8 @@ fn compare(
     new: SizedBackup,
 ) -> Vec<HeldSnapshot> {
     let is_own = |one: &SizeBaseline| one.volume == volume && one.repository == repository;
+    // Sizes from before a new exclusion can't be compared.
+    all.retain(|one| !is_own(one) || new.excluded.is_subset(&one.last.excluded));
     let mut held = Vec::new();
     if all.iter().any(|one| is_own(one) && has_lost(one, new.size)) {
         for baseline in all.extract_if(.., |one| one.volume == volume && has_lost(one, new.size)) {
@@ -126,12 +128,12 @@ pub(super) fn detect(draft: &mut Draft<'_>, operation: &mut Operation, step: &St
     let mut held = Vec::new();
     for saved in volumes {
         let name = saved.name.as_str();
-        let is_primary = shares
+        let primary = shares
             .iter()
-            .any(|(node, share)| **node == saved.node && !share.twins.contains(&saved.name));
+            .find(|(node, share)| **node == saved.node && !share.twins.contains(&saved.name));
         // The store may no longer list a volume that is empty.
         let is_known = is_recorded(name) || baselines.0.iter().any(|one| one.volume == name);
-        let Some(snapshot) = saved.snapshot.clone().filter(|_| is_primary && is_known) else {
+        let Some((snapshot, (_, share))) = saved.snapshot.clone().zip(primary).filter(|_| is_known) else {
             continue;
         };
         if is_cache(draft, name) {
@@ -146,6 +148,7 @@ pub(super) fn detect(draft: &mut Draft<'_>, operation: &mut Operation, step: &St
             snapshot,
             time: draft.now,
             size,
+            excluded: share.scope.excluded.get(name).cloned().unwrap_or_default(),
         };
         let before_loss = compare(&mut baselines.0, name, &repository, new);
         if !before_loss.is_empty() {
@@ -191,6 +194,7 @@ mod tests {
                 files: files.into(),
                 bytes: u64::from(files) * MB,
             },
+            ..SizedBackup::default()
         };
         let held = compare(all, "photos", repository, new).into_iter();
         held.map(|one| one.backup.snapshot).collect()
@@ -245,5 +249,23 @@ mod tests {
         assert_eq!(save(all, "usb", 1, 0), ["usb0", "nas0"]);
         assert!(save(all, "nas", 1, 0).is_empty());
         assert!(all.is_empty());
+    }
+
+    #[test]
+    fn a_new_exclusion_is_no_loss_but_a_later_loss_counts() {
+        let all = &mut Vec::new();
+        save(all, "usb", 0, 1000);
+        let held = [100, 0].map(|files| {
+            let new = SizedBackup {
+                size: SavedSize {
+                    files,
+                    bytes: files * MB,
+                },
+                excluded: ["cache"].into_iter().collect(),
+                ..SizedBackup::default()
+            };
+            compare(all, "photos", "usb", new).len()
+        });
+        assert_eq!(held, [0, 1]);
     }
 }

@@ -6,9 +6,10 @@ use crate::draft::Draft;
 use crate::local_volumes;
 use crate::operations::backups::apps::all_groups;
 use management::{LostVolume, Recovery};
+use model::settings::backup::HELD;
 use model::{
-    AppSnapshot, Contents, LocalCopy, LocalVolume, NodeId, ReplicatedVolume, Snapshot, SnapshotTag,
-    Timestamp, VolumeBackup, VolumeUser, first_names, last_moment,
+    AppSnapshot, BackupPlace, Contents, HeldSnapshots, LocalCopy, LocalVolume, NodeId, ReplicatedVolume,
+    Snapshot, SnapshotTag, Timestamp, VolumeBackup, VolumeUser, first_names, last_moment,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +30,7 @@ pub(super) struct Chooser<'a> {
     users: BTreeMap<String, String>,
     /// The folders that backups save.
     included: BTreeSet<String>,
+    held: HeldSnapshots,
 }
 
 impl<'a> Chooser<'a> {
@@ -50,6 +52,7 @@ impl<'a> Chooser<'a> {
             unmatched: BTreeSet::new(),
             apps: BTreeMap::new(),
             users: users.collect(),
+            held: draft.backup_setting(BackupPlace::First, HELD).unwrap_or_default(),
             included: crate::apps::scope::included(draft),
         };
         for group in all_groups(draft) {
@@ -202,6 +205,7 @@ impl<'a> Chooser<'a> {
             .filter(|one| one.volume() == Some(name) && fits(one))
             .collect();
         let held = newer.iter().take(MAX_PASSED_OVER).rev();
+        let notices = [self.held.loss_notice(snapshot), self.offer(snapshot, &newer)];
         recovery.volumes.push(LostVolume {
             name: name.to_owned(),
             source: self.listing.sources.get(&snapshot.id).cloned(),
@@ -215,7 +219,10 @@ impl<'a> Chooser<'a> {
                 repository: self.input.repository.clone(),
             },
             passed_over: held.map(|one| self.describe(one)).collect(),
-            offer: self.offer(snapshot, &newer),
+            offer: notices
+                .into_iter()
+                .flatten()
+                .reduce(|loss, offer| format!("{loss} {offer}")),
             ..LostVolume::default()
         });
         recovery.volumes.last_mut()
