@@ -133,7 +133,7 @@ pub struct Certificate {
     pub meta: Meta,
     /// What boards present; none until the first order has succeeded.
     pub issued: Option<KeyedCertificate>,
-    /// True if a user has asked for a renewal.
+    /// True if a user or the ACME server has asked for a renewal.
     pub must_renew: bool,
     /// The orders that were begun since the last success.
     pub attempts: u32,

@@ -22,6 +22,8 @@ use tokio::time::{Instant, sleep};
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest sleep while something is scheduled: the clock may be set meanwhile.
 const MAX_SLEEP: Duration = Duration::from_secs(60);
+/// The interval for asking the ACME server whether it wants certificates renewed early.
+const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 /// The loop rests so many times as long as it has worked, as every change of a service wakes it.
 const REST: u32 = 10;
 
@@ -29,7 +31,7 @@ const REST: u32 = 10;
 #[derive(Default)]
 struct Work {
     session: Option<Arc<Session>>,
-    /// An order ends with its name, a registration without.
+    /// An order ends with its name, a registration without. The checks of renewal times never end.
     tasks: JoinSet<Option<String>>,
     orders: BTreeMap<String, Source>,
     is_registering: bool,
@@ -125,6 +127,14 @@ impl Work {
                 session: settings.map(|settings| Arc::new(Session::new(manager.clone(), settings.clone()))),
                 ..Self::default()
             };
+            if let Some(session) = self.session.clone() {
+                self.tasks.spawn(async move {
+                    loop {
+                        Box::pin(session.check_renewal_times()).await;
+                        sleep(RENEWAL_CHECK_INTERVAL).await;
+                    }
+                });
+            }
         }
     }
 

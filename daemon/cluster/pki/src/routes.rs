@@ -12,7 +12,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, CidrSubnet, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
     GeneralSubtree, IsCa, KeyPair, KeyUsagePurpose, NameConstraints, PublicKeyData as _,
 };
-use x509_parser::extensions::GeneralName;
+use x509_parser::extensions::{GeneralName, ParsedExtension};
 
 use crate::ca::{Ca, ROOT_VALIDITY, params};
 use crate::pem::certificate;
@@ -159,6 +159,20 @@ fn describe(
     })
 }
 
+/// The ID of the issuer's key and the serial number, by which an ACME server knows a certificate.
+#[must_use]
+pub fn issuer_and_serial(pem: &str) -> Option<(Vec<u8>, Vec<u8>)> {
+    let der = certificate(WHAT, pem).ok()?;
+    let (_, parsed) = x509_parser::parse_x509_certificate(&der).ok()?;
+    let issuer = parsed
+        .iter_extensions()
+        .find_map(|extension| match extension.parsed_extension() {
+            ParsedExtension::AuthorityKeyIdentifier(authority) => authority.key_identifier.as_ref(),
+            _ => None,
+        })?;
+    Some((issuer.0.to_vec(), parsed.raw_serial().to_vec()))
+}
+
 /// The SHA-256 digest of a certificate as devices show it, `AB:CD:…`; none if the text has no certificate.
 #[must_use]
 pub fn fingerprint(pem: &str) -> Option<String> {
@@ -173,6 +187,15 @@ mod tests {
     use rustls::client::WebPkiServerVerifier;
     use rustls::client::danger::ServerCertVerifier as _;
     use std::sync::Arc;
+
+    #[test]
+    fn certificates_of_one_authority_differ_only_in_their_serial() {
+        let now = crate::build_time();
+        let authority = authority("home", now).unwrap();
+        let id = |name| issuer_and_serial(&sign(&authority, name, now).unwrap().chain).unwrap();
+        let (one, other) = (id("a.local"), id("b.local"));
+        assert!(one.0 == other.0 && one.1 != other.1);
+    }
 
     #[test]
     fn the_authority_vouches_only_for_private_names() {

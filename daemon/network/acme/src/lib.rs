@@ -6,6 +6,7 @@
 mod dns;
 mod error;
 mod order;
+mod renewal;
 mod web;
 
 pub use error::Error;

@@ -1,6 +1,6 @@
 //! Records of an order's progress, from which another leader continues.
 
-use super::{edit_certificate, edit_settings, install, wanted};
+use super::{edit_certificate, edit_settings, install, schedule, wanted};
 use model::https::{AcmeSettings, Certificate, Challenge, KeyedCertificate};
 use model::{Backoff, Hidden, Timestamp};
 use state::{Transaction, View};
@@ -27,6 +27,15 @@ pub enum Progress {
     Challenged(String, Challenge),
     /// The order for a name has succeeded.
     Issued(String, Box<KeyedCertificate>),
+    /// The server has named the time from which a certificate should be renewed.
+    RenewalTime {
+        /// The name.
+        name: String,
+        /// The certificate that the server was asked about.
+        chain: String,
+        /// The time.
+        from: Timestamp,
+    },
     /// The order for a name has failed.
     Failed {
         /// The name.
@@ -67,6 +76,11 @@ pub fn record(view: &View, acme: &AcmeSettings, progress: &Progress, now: Timest
             };
             edit_certificate(view, changes, name, now, &|one| install(one, &issued));
         }
+        Progress::RenewalTime { name, chain, from } => edit_certificate(view, changes, name, now, &|one| {
+            let issued = one.issued.as_ref().filter(|issued| issued.chain == *chain);
+            one.must_renew |=
+                *from <= now && issued.is_some_and(|issued| schedule::may_renew_early(issued, now));
+        }),
         Progress::Failed {
             name,
             error,

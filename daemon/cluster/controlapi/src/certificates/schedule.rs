@@ -154,6 +154,13 @@ pub(super) fn is_expiring(issued: &KeyedCertificate, now: Timestamp) -> bool {
     now >= after_sixths(issued, issued.not_before, 5)
 }
 
+/// True from a day after a certificate's arrival until its regular renewal. Neither a confused server nor a wrong clock may exhaust the
+/// server's limits.
+pub(super) fn may_renew_early(issued: &KeyedCertificate, now: Timestamp) -> bool {
+    now.duration_since(issued.obtained_at).as_hours() >= 24
+        && now < after_sixths(issued, issued.not_before, 4)
+}
+
 /// The time from which a name needs a new certificate.
 pub(super) fn due_at(view: &View, stored: Option<&Certificate>, source: Source, now: Timestamp) -> Timestamp {
     let Some(issued) = stored.and_then(|stored| stored.issued.as_ref().filter(|_| !stored.must_renew)) else {

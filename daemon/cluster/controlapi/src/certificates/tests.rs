@@ -390,3 +390,26 @@ fn bad_settings_are_explained() {
         assert!(error.contains(problem), "{problem}: {error}");
     }
 }
+
+#[test]
+fn a_certificate_is_renewed_early_if_the_server_asks() {
+    let name = "a.example.org";
+    // The certificate's age, the certificate that the server means, and the delay that it suggests.
+    for (age, chain, delay, orders) in [
+        (DAY, "", 0, 1),
+        (DAY, "", DAY, 0),
+        (DAY, "older", 0, 0),
+        (MINUTE, "", 0, 0),
+    ] {
+        let mut cluster = Cluster::with_acme(name, None);
+        cluster.issue(name, cluster.now);
+        assert!(cluster.after(age).is_empty());
+        let from = cluster.now + Duration::from_secs(delay);
+        cluster.record(&Progress::RenewalTime {
+            name: name.to_owned(),
+            chain: chain.to_owned(),
+            from,
+        });
+        assert_eq!(cluster.after(0).len(), orders, "{age} {chain} {delay}");
+    }
+}

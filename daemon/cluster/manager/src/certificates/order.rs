@@ -5,8 +5,8 @@ use acme::{Client, Error};
 use controlapi::certificates::orders::{self, Progress};
 use controlapi::certificates::{self, Order};
 use futures::FutureExt as _;
-use model::Hidden;
 use model::https::{AcmeSettings, Challenge, KeyedCertificate, Source};
+use model::{Hidden, Timestamp};
 use state::View;
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,6 +62,37 @@ impl Session {
             }
         };
         self.record(outcome).await;
+    }
+
+    /// Asks the server when it wants each of its certificates renewed, and records the answers.
+    pub async fn check_renewal_times(&self) {
+        let all: Vec<_> = self.manager.store.view().certificates().cloned().collect();
+        for certificate in all {
+            let Some(issued) = &certificate.issued else {
+                continue;
+            };
+            match self.renewal_time(issued).boxed().await {
+                Ok(Some(from)) => {
+                    let (name, chain) = (certificate.name.clone(), issued.chain.clone());
+                    self.record(Progress::RenewalTime { name, chain, from }).await;
+                }
+                Ok(None) => {}
+                Err(error) => {
+                    tracing::info!(name = certificate.name, %error, "asking for a renewal time failed")
+                }
+            }
+        }
+    }
+
+    async fn renewal_time(&self, issued: &KeyedCertificate) -> Result<Option<Timestamp>, Error> {
+        let is_current = issued.directory.as_ref() == Some(&self.settings.directory)
+            && issued.not_after > self.manager.clock.now();
+        let Some((issuer, serial)) = pki::routes::issuer_and_serial(&issued.chain).filter(|_| is_current)
+        else {
+            return Ok(None);
+        };
+        let client = Client::new(&self.settings).await?;
+        client.renewal_time(&issuer, &serial).await
     }
 
     async fn obtain(&self, wanted: &Order) -> Result<KeyedCertificate, Error> {
