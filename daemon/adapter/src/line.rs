@@ -18,7 +18,7 @@ impl Adapter {
                 .public_address(&url)
                 .await
         };
-        let named = async { resolver::addresses(&name?).await.ok() };
+        let named = async { resolver::current_addresses(&name?).await.ok() };
         let (seen, router_address, named) = tokio::join!(seen, discovery::router_address(), named);
         let by_ipv4 = |address| match address {
             IpAddr::V4(address) => Some(address),

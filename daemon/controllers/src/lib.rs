@@ -91,6 +91,7 @@ impl Backend {
         runtime: Runtime,
         history: Arc<History>,
     ) -> Arc<Self> {
+        resolver::last_known::keep_in(config.node.state_dir.join("last-addresses.json"));
         let disks = disks::Disks::open(disks::Config {
             board_root: config.node.board_root.clone(),
             state_dir: config.node.state_dir.clone(),

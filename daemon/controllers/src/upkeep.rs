@@ -17,5 +17,5 @@ pub mod releases;
 pub mod remote;
 pub mod time_zone;
 
-pub use crate::alerts::{leader as alerts, leaderless as leaderless_alerts};
+pub use crate::alerts::{addresses as alert_addresses, leader as alerts, leaderless as leaderless_alerts};
 pub use crate::operations::runner as operations;

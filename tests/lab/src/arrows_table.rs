@@ -45,7 +45,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("notifier", &["model", "outgoing", "resolver"]),
     ("outgoing", &["resolver"]),
     ("proxy", &["admission", "companion", "model"]),
-    ("resolver", &[]),
+    ("resolver", &["atomicfile"]),
     ("sources", &["card", "model", "outgoing", "resolver"]),
     // storage
     ("backup", &["fsutil", "model", "outgoing", "resolver"]),
@@ -184,6 +184,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "model",
             "node",
             "notifier",
+            "resolver",
             "rpc",
             "runtime",
             "server",

@@ -1,5 +1,6 @@
 //! Sends alerts and the ping. `controlapi::alerts` decides, and the crate `notifier` talks to the servers.
 
+pub mod addresses;
 mod dispatcher;
 pub mod leader;
 pub mod leaderless;

@@ -47,6 +47,7 @@ impl Process {
             .flatten();
         let mut child = Command::new(PROGRAM)
             .arg("backup-job")
+            .envs(resolver::last_known::environment())
             .envs(group.map(|group| (backup::job::CONTROL_GROUP, group)))
             // Else memory that its threads have freed stays with each of them.
             .env("MALLOC_ARENA_MAX", "2")

@@ -11,7 +11,7 @@ mod webhook;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use model::alert::{AlertMessage, AlertPing, AlertTarget, TargetKind, one_line};
+use model::alert::{AlertMessage, AlertPing, AlertSpec, AlertTarget, TargetKind, one_line};
 use model::{Hidden, Redactor};
 use outgoing::Trust;
 use std::time::Duration;
@@ -45,6 +45,19 @@ pub async fn send(target: &AlertTarget, message: &AlertMessage) -> Result<(), St
 pub async fn ping(ping: &AlertPing) -> Result<(), String> {
     let url = parse(&ping.url)?;
     limited(&url, &secrets(&url, None), http::get(ping, &url).boxed()).await
+}
+
+/// Resolves the names of all servers, so that the resolver knows their addresses if the name servers fail later.
+pub async fn resolve_names(spec: &AlertSpec) {
+    let mut urls = Vec::from_iter(spec.targets.values().map(|target| &target.url));
+    urls.extend(spec.ping.iter().map(|ping| &ping.url));
+    for url in urls {
+        let Ok(url) = parse(url) else { continue };
+        if let Some(name) = url.domain() {
+            // A failure is reported when a message is sent.
+            let _ = resolver::addresses(name).boxed().await;
+        }
+    }
 }
 
 fn parse(url: &Hidden<String>) -> Result<Url, String> {

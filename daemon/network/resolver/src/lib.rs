@@ -3,6 +3,7 @@
 //! `/etc/hosts` and `/etc/resolv.conf` are read for each name, because DHCP changes them when a board comes into another network. This
 //! crate must not know who asks.
 
+pub mod last_known;
 pub mod mdns;
 
 use futures::FutureExt as _;
@@ -10,6 +11,7 @@ use futures::future::{Either, select, select_ok};
 use hickory_proto::rr::{RData, RecordType};
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{GOOGLE, LookupIpStrategy, ResolverConfig};
+use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use std::net::{IpAddr, SocketAddr};
@@ -19,16 +21,56 @@ use std::time::Duration;
 const MDNS: Duration = Duration::from_secs(3);
 /// For the IPv6 addresses of a name once its IPv4 addresses are known.
 const IPV6_GRACE: Duration = Duration::from_millis(300);
+/// The wait for name servers before a name's last addresses are used. Callers allow ten seconds for the lookup and the connection.
+const PATIENCE: Duration = Duration::from_secs(4);
 
-/// All addresses of a name. `nas.local` is asked for on the LAN (mDNS), and name servers are asked as well.
+/// As [`current_addresses`], but with the [last known](last_known) addresses if the name servers fail. A name that they deny has none.
 ///
 /// # Errors
 /// Explains why there are none.
 pub async fn addresses(name: &str) -> Result<Vec<IpAddr>, String> {
     let plain = name.trim_end_matches('.').to_lowercase();
+    if plain.ends_with(".local") {
+        return current_addresses(name).boxed().await;
+    }
+    // In a task of its own, so that a late answer is remembered too.
+    let mut lookup = tokio::spawn(resolve_and_remember(name.to_owned(), plain.clone()).boxed());
+    let early = tokio::time::timeout(PATIENCE, &mut lookup).await.ok();
+    let is_answered = match &early {
+        Some(Ok(Ok(_))) => true,
+        Some(Ok(Err(error))) => error.is_no_records_found(),
+        _ => false,
+    };
+    if !is_answered && let Some(known) = last_known::recall(plain).await {
+        tracing::info!(name, "no name server answers: using the name's last addresses");
+        return Ok(known);
+    }
+    let joined = match early {
+        Some(joined) => joined,
+        None => lookup.await,
+    };
+    let found = joined.map_err(|error| error.to_string())?;
+    found.map_err(|error| error.to_string())
+}
+
+async fn resolve_and_remember(name: String, plain: String) -> Result<Vec<IpAddr>, NetError> {
+    let found = by_name_servers(&name).boxed().await?;
+    last_known::remember(plain, found.clone());
+    Ok(found)
+}
+
+/// All addresses of a name. `nas.local` is asked for on the LAN (mDNS), and name servers are asked as well.
+///
+/// # Errors
+/// Explains why there are none.
+pub async fn current_addresses(name: &str) -> Result<Vec<IpAddr>, String> {
+    let plain = name.trim_end_matches('.').to_lowercase();
     if !plain.ends_with(".local") {
         // Boxed: the resolver's type is so deep that callers would exceed the compiler's recursion limit.
-        return by_name_servers(name).boxed().await;
+        return by_name_servers(name)
+            .boxed()
+            .await
+            .map_err(|error| error.to_string());
     }
     let usable = |mut found: Vec<IpAddr>| {
         // systemd-resolved asks the LAN as well, and passes on link-local addresses without their interface.
@@ -44,7 +86,7 @@ pub async fn addresses(name: &str) -> Result<Vec<IpAddr>, String> {
 }
 
 /// A name that `/etc/hosts` has for IPv4 does not wait for a name server that is away, and some routers never answer for IPv6.
-async fn by_name_servers(name: &str) -> Result<Vec<IpAddr>, String> {
+async fn by_name_servers(name: &str) -> Result<Vec<IpAddr>, NetError> {
     let ask = |family| of_family(name, family).boxed();
     let (ipv6, ipv4) = match select(ask(LookupIpStrategy::Ipv6Only), ask(LookupIpStrategy::Ipv4Only)).await {
         Either::Left((ipv6, ipv4)) => (ipv6, ipv4.await),
@@ -74,7 +116,7 @@ pub async fn name_servers(zone: &str) -> Vec<String> {
     servers.collect()
 }
 
-fn of_system(family: LookupIpStrategy) -> Result<TokioResolver, String> {
+fn of_system(family: LookupIpStrategy) -> Result<TokioResolver, NetError> {
     let mut builder = TokioResolver::builder_tokio().unwrap_or_else(|error| {
         tracing::debug!(%error, "no name servers in /etc/resolv.conf");
         TokioResolver::builder_with_config(
@@ -83,14 +125,11 @@ fn of_system(family: LookupIpStrategy) -> Result<TokioResolver, String> {
         )
     });
     builder.options_mut().ip_strategy = family;
-    builder.build().map_err(|error| error.to_string())
+    builder.build()
 }
 
-async fn of_family(name: &str, family: LookupIpStrategy) -> Result<Vec<IpAddr>, String> {
-    let found = of_system(family)?
-        .lookup_ip(name)
-        .await
-        .map_err(|error| error.to_string())?;
+async fn of_family(name: &str, family: LookupIpStrategy) -> Result<Vec<IpAddr>, NetError> {
+    let found = of_system(family)?.lookup_ip(name).await?;
     Ok(found.iter().collect())
 }
 

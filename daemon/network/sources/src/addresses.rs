@@ -152,7 +152,7 @@ impl Addresses {
 }
 
 async fn look_up(name: String) -> (String, Option<Vec<IpAddr>>) {
-    let found = tokio::time::timeout(LOOKUP_TIMEOUT, resolver::addresses(&name).boxed()).await;
+    let found = tokio::time::timeout(LOOKUP_TIMEOUT, resolver::current_addresses(&name).boxed()).await;
     let mut found = found
         .unwrap_or_else(|elapsed| Err(elapsed.to_string()))
         .unwrap_or_else(|error| {
