@@ -13,6 +13,7 @@ pub const EXAMPLES: &str = "\
 Examples:
   bramble device add phone --public-name myhome.duckdns.org   show a QR code for the WireGuard app
   bramble device add laptop --lan > home.conf                 write a file; the laptop reaches the whole LAN
+  bramble device add tablet --no-dns                          keep the internet while the home is offline
   bramble device                                              list the devices, with their last contacts
   bramble device revoke phone
 
@@ -32,6 +33,9 @@ pub enum Command {
         /// Let the device reach the whole LAN, not only the cluster's apps.
         #[arg(long)]
         lan: bool,
+        /// Keep the device's DNS and its internet in an outage; no .internal names.
+        #[arg(long)]
+        no_dns: bool,
         /// The name or address at which devices find the home. The cluster remembers it.
         #[arg(long, value_name = "NAME")]
         public_name: Option<String>,
@@ -53,10 +57,15 @@ pub async fn run(command: Option<Command>, api_client: &ApiClient) -> anyhow::Re
         Command::Add {
             name,
             lan,
+            no_dns,
             public_name,
             qr,
         } => {
-            let added = device::add(api_client, &name, lan, public_name).await?;
+            let options = device::Options {
+                reaches_lan: lan,
+                keeps_own_dns: no_dns,
+            };
+            let added = device::add(api_client, &name, options, public_name).await?;
             if qr || std::io::stdout().is_terminal() {
                 print!("{}", drawn(&added.qr_code()));
                 eprintln!(
@@ -66,6 +75,12 @@ pub async fn run(command: Option<Command>, api_client: &ApiClient) -> anyhow::Re
                 print!("{}", added.file.reveal());
             }
             eprintln!("{}", device::notes(&added.status).join("\n"));
+            eprintln!("{}", added.dns_note());
+            if !no_dns {
+                eprintln!(
+                    "To avoid that, revoke the device and add it with --no-dns. It then knows no .internal names."
+                );
+            }
         }
         Command::Revoke { name } => {
             api_client.call(api::revoke_device(&name)).await?;

@@ -245,7 +245,8 @@ const NETWORK: &[Entry] = &[
         words: "cloudflared remote outside carrier nat",
         docs: "https://developers.cloudflare.com/cloudflare-one/connections/connect-networks/",
         steps: "In Cloudflare's dashboard, give the tunnel a public host name with the service http://localhost:80.\n\
-            Give an app that name as its route, and the label bramble.reach=internet. All other apps stay closed to the tunnel.",
+            Give an app that name as its route, and the label bramble.reach=internet. All other apps stay closed to the tunnel.\n\
+            Cloudflare's free plan refuses uploads above 100 MB, such as long videos. Send those at home, or through a VPN.",
         ..files!("cloudflare-tunnel")
     },
     Entry {

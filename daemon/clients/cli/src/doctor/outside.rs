@@ -52,7 +52,19 @@ fn of_line(line: &LineCheckup) -> Option<Finding> {
         Finding::problem(TOPIC, format!("the internet can't reach this line: {why}")).advise(NO_FORWARDING)
     };
     Some(match (line.router_address, line.public_address) {
-        (Some(own), _) if !is_public(own) => unreachable("the router has no public IPv4 address".to_owned()),
+        // An idle connection of the router answers so too, and so does a second router that only repeats Wi-Fi.
+        (Some(own), Some(seen)) if own.is_unspecified() => Finding::note(
+            TOPIC,
+            format!(
+                "the internet sees this line as {seen}; a router or repeater reports no public IPv4 address"
+            ),
+        )
+        .advise(&format!(
+            "if your router's page does not show {seen}, {NO_FORWARDING}"
+        )),
+        (Some(own), _) if !own.is_unspecified() && !is_public(own) => {
+            unreachable("the router reports no public IPv4 address".to_owned())
+        }
         (Some(own), Some(seen)) if own != seen => {
             unreachable(format!("the router has {own}, but the internet sees {seen}"))
         }
@@ -99,7 +111,7 @@ mod tests {
             ("203.0.113.8", Level::Problem),
             ("100.72.0.9", Level::Problem),
             ("192.0.0.2", Level::Problem),
-            ("0.0.0.0", Level::Problem),
+            ("0.0.0.0", Level::Note),
             ("silent", Level::Note),
         ] {
             let line = LineCheckup {

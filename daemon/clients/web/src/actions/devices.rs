@@ -42,7 +42,10 @@ async fn add(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     let name = form.required("name")?;
     let invalid = || at("public-name")(Error::Invalid(format!("Enter {}.", HostName::ALLOWED)));
     let public_name = HostName::parse(form.required("public-name")?).ok_or_else(invalid)?;
-    let added =
-        workflows::device::add(&context.engine, name, form.is_set("lan"), Some(public_name.0)).await?;
+    let options = workflows::device::Options {
+        reaches_lan: form.is_set("lan"),
+        keeps_own_dns: form.is_set("no-dns"),
+    };
+    let added = workflows::device::add(&context.engine, name, options, Some(public_name.0)).await?;
     Ok(Reply::Shown(html::devices::added(name, &added)))
 }

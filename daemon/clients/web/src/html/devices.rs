@@ -7,7 +7,7 @@ use management::api;
 use maud::{Markup, html};
 use model::password::MIN_LENGTH;
 use model::remote::{RemoteStatus, VpnDevice};
-use workflows::device::{Added, notes};
+use workflows::device::{Added, DNS_WARNING, notes};
 
 pub(super) const TO: &str = "/act/devices";
 
@@ -72,6 +72,8 @@ fn form(status: &RemoteStatus) -> Markup {
         (input("Name of the device", "name").example("Ann's phone").required())
         (public_name.required())
         (check_box("It may reach the whole LAN, not only the apps", "lan", false))
+        p.quiet { (DNS_WARNING) }
+        (check_box("Keep the device's own DNS instead: its internet stays, but .internal names don't work", "no-dns", false))
     };
     Target(TO, &[]).fields("device-form", fields, ("add", "Add a device"))
 }
@@ -99,6 +101,7 @@ pub(crate) fn added(name: &str, added: &Added) -> Markup {
             }
             // WireGuard names the tunnel after the file, and takes only short names.
             p { "On a computer, " a href=(file) download="home.conf" { "download the file" } " instead." }
+            p { (added.dns_note()) }
         }
     }
 }
