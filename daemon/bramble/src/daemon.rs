@@ -9,6 +9,7 @@
 
 mod engine;
 mod loops;
+mod route_names;
 mod servers;
 mod sign_in;
 mod signals;

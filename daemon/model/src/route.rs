@@ -4,6 +4,10 @@ mod proxies;
 
 pub use proxies::{TUNNEL_LABEL, TrustedProxies, TunnelTask, VOUCHED_PORTS};
 
+mod names;
+
+pub use names::RouteNames;
+
 use crate::remote::Gateway;
 use crate::sign_in::{SignedOut, Tokens};
 use crate::{Hidden, ServiceId, Subnet};

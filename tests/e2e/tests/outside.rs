@@ -1,6 +1,8 @@
 //! Access from outside, as far as it needs no WireGuard: names for the LAN, a tunnel, the sign-in, dynamic DNS, the doctor, and the page.
 //! `vpn` has the devices' connections.
 
+mod names;
+
 use crate::routes::on_switch;
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::browser::Browser;
@@ -81,6 +83,7 @@ fn apps_are_reached_from_outside_without_being_open_to_everybody() -> Result<()>
     lab.part("a port beside the sign-in", || home.port_beside_the_sign_in())?;
     lab.part("the role deploy", || home.deploy_opens_nothing())?;
     lab.part("dynamic DNS", || home.dynamic_dns())?;
+    lab.part("the DNS of a device", || home.dns_of_devices())?;
     lab.part("the doctor", || home.doctor())
 }
 
@@ -225,6 +228,8 @@ impl Home<'_> {
             browser.value("decodeURIComponent(document.querySelector('#device-form [download]').href)")?;
         let file = file.as_str().context("no file")?;
         contains(file, &format!("Endpoint = {PUBLIC_NAME}:51820"))?;
+        contains(file, "DNS = 172.29.83.1")?;
+        browser.sees("no internet until you switch the tunnel off")?;
         let key = file
             .lines()
             .find_map(|line| line.strip_prefix("PrivateKey = "))
@@ -407,6 +412,21 @@ impl Home<'_> {
         self.prints(&curl(&format!("{trusting} https://{name}/bytes/3")), "xxx")
     }
 
+    fn dns_of_devices(&self) -> Result<()> {
+        for (arguments, has_dns, note) in [
+            ("phone", true, "has no internet"),
+            ("tablet --no-dns", false, "keeps its internet"),
+        ] {
+            let added = bramble(self.board, &words(&format!("device add {arguments}")));
+            contains(&added.stderr, note)?;
+            ensure!(
+                added.ok()?.contains("DNS = ") == has_dns,
+                "wrong name servers for {arguments}"
+            );
+        }
+        Ok(())
+    }
+
     /// The switch becomes a router behind a carrier's NAT.
     fn doctor(&self) -> Result<()> {
         let wan = "ip link add wan type veth peer name isp && ip addr add 100.72.0.9/24 dev wan && ip link set wan up && ip link set isp up";
@@ -433,7 +453,7 @@ impl Home<'_> {
         );
         println!("{}", doctor.stdout);
         contains(&doctor.stdout, "your router must forward UDP port 51820")?;
-        contains(&doctor.stdout, "the internet can't reach this line")
+        contains(&doctor.stdout, "reports no public IPv4 address")
     }
 }
 

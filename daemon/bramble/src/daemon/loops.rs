@@ -2,7 +2,7 @@
 //!
 //! The loops of the node's life are not here: they begin and end with a membership.
 
-use super::sign_in;
+use super::{route_names, sign_in};
 use crate::free_memory;
 use appliance::board::Files;
 use appliance::sensors::Sensors;
@@ -11,9 +11,9 @@ use client::ApiClient;
 use controllers::Backend;
 use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
-    alerts, cluster_events, data_disks, hangs, held_volumes, image_checks, image_cleanup, image_names,
-    images_of_copies, leaderless_alerts, leftover_volumes, memory_pressure, moved_volumes, name_servers,
-    operations, records, releases, remote, time_zone,
+    alert_addresses, alerts, cluster_events, data_disks, hangs, held_volumes, image_checks, image_cleanup,
+    image_names, images_of_copies, leaderless_alerts, leftover_volumes, memory_pressure, moved_volumes,
+    name_servers, operations, records, releases, remote, time_zone,
 };
 use dataplane::Network;
 use discovery::Discovery;
@@ -62,6 +62,7 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_manager("contacts of devices",       &[Devices],                   remote::note_contacts);
     loops.on_manager("public address",            &[DynamicDns],                remote::follow_address);
     loops.on_board("alerts without a leader",     &[AlertFallback, Membership], leaderless_alerts::follow);
+    loops.on_board("addresses of alert targets",  &[AlertFallback, Seconds(3600)], alert_addresses::follow);
 
     loops.on_board("history of conditions",       &[Seconds(3)],                records::note_conditions);
     loops.on_board("history of the leader",       &[Seconds(3)],                records::copy_from_leader);
@@ -91,6 +92,9 @@ fn start_controllers(loops: &mut Loops<'_>) {
 fn start_followers(loops: &mut Loops<'_>, config: &Config, parts: Parts) {
     loops.on_board("history of containers", &[], |backend, _| {
         records::note_containers(backend)
+    });
+    loops.on_board("names of routes", &[], |backend, _| {
+        route_names::follow(backend, parts.network.clone(), parts.routing.clone())
     });
     let (backend, tasks) = (loops.backend.clone(), &mut *loops.tasks);
     let (node, stop) = (|| loops.backend.node.clone(), || loops.shutdown.clone());

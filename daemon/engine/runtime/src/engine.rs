@@ -11,6 +11,7 @@ use crate::logs::Logs;
 use crate::oci::{Places, SysInfo};
 use crate::oci_runtime::OciRuntime;
 use crate::paused::PausedNote;
+use crate::route_hosts::RouteHosts;
 use crate::secrets::SecretCache;
 use crate::shims::Shims;
 use crate::starts::Starts;
@@ -36,6 +37,7 @@ pub(crate) struct Engine {
     pub holds: Holds,
     pub locks: ContainerLocks,
     pub paused: PausedNote,
+    pub route_hosts: RouteHosts,
     pub secrets: SecretCache,
     pub starts: Starts,
     pub creations: Creations,
@@ -58,7 +60,12 @@ impl Engine {
 
     /// The folder of what goes with a reboot: fifos, files for `/etc`.
     pub fn run_folder(&self, id: &str) -> PathBuf {
-        self.config.run_dir.join("containers").join(id)
+        self.run_folders().join(id)
+    }
+
+    /// The parent of all run folders.
+    pub fn run_folders(&self) -> PathBuf {
+        self.config.run_dir.join("containers")
     }
 
     /// The places of what it mounts. Parts of volumes are mounted outside of its folders, which are removed with all in them.

@@ -18,6 +18,7 @@ use crate::oci::SysInfo;
 use crate::oci_runtime::OciRuntime;
 use crate::oom;
 use crate::paused::PausedNote;
+use crate::route_hosts::RouteHosts;
 use crate::secrets::SecretCache;
 use crate::shims::Shims;
 use crate::standalone::StandaloneController;
@@ -108,6 +109,7 @@ impl Runtime {
             holds: Holds::default(),
             locks: ContainerLocks::default(),
             paused: PausedNote::new(&config.run_dir),
+            route_hosts: RouteHosts::default(),
             secrets: SecretCache::default(),
             starts: Starts::default(),
             creations: Creations::default(),

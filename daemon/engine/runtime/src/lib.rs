@@ -37,6 +37,7 @@ mod oom;
 mod oom_score;
 mod paused;
 mod probe;
+mod route_hosts;
 mod seccomp_cache;
 mod secrets;
 mod shims;

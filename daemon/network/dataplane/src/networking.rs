@@ -9,6 +9,13 @@ use model::{Subnet, TaskId, WireguardKey};
 
 use crate::{Error, Network};
 
+impl Network {
+    /// Makes the tasks' DNS servers answer the routes' names.
+    pub async fn set_route_names(&self, routes: Arc<model::route::RouteNames>) {
+        self.names.set_routes(routes).await;
+    }
+}
+
 #[async_trait]
 impl Networking for Network {
     async fn attach(&self, options: &SandboxOptions) -> Result<Sandbox, exec::Error> {

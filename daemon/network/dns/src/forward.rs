@@ -36,7 +36,7 @@ const ATTEMPTS: usize = 4;
 type Failure = Box<dyn Error + Send + Sync>;
 
 /// The transport on which a query arrived, and is forwarded.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Transport {
     /// As a datagram.
     Udp,

@@ -17,6 +17,7 @@
 //! The process runs as long as a task is attached. A new one listens at the same ports, for programs that keep their sockets.
 //!
 //! [`RouteServer`] is another kind of server, in the daemon itself: it answers the routes' names to devices and to the LAN.
+//! `loop_guard` forwards its other queries.
 //!
 //! This crate must not know containers, or how tasks get their namespaces and addresses.
 //!
@@ -25,6 +26,7 @@
 
 mod forward;
 mod lan;
+mod loop_guard;
 pub mod message;
 mod process;
 mod redirect;
@@ -46,7 +48,7 @@ use std::{
 };
 
 use exec::{Sandbox, SandboxOptions};
-use model::{TaskId, network_map::NetworkMap};
+use model::{TaskId, network_map::NetworkMap, route::RouteNames};
 use nftables::KernelError;
 use tokio::sync::{Mutex, watch};
 
@@ -164,6 +166,11 @@ impl Names {
         self.change(|state| state.network_map = Some(map)).await;
     }
 
+    /// From now on tasks resolve these names to the cluster.
+    pub async fn set_routes(&self, routes: Arc<RouteNames>) {
+        self.change(|state| state.routes = Some(routes)).await;
+    }
+
     /// Changes the desired state at once. The future that is returned waits until it is applied, and has the tasks that are not
     /// answered, each with the reason.
     fn change<F: FnOnce(&mut State)>(
@@ -205,6 +212,7 @@ async fn task(attached: &Sandbox, resolv_conf: &Path, dns: TaskDns) -> Arc<Task>
     let namespace = TaskNamespace {
         path,
         inode,
+        gateway: attached.gateway,
         resolv_conf: resolv_conf.to_owned(),
     };
     Arc::new(Task { namespace, dns })

@@ -10,6 +10,7 @@ use hickory_proto::{
     rr::{DNSClass, Name, RData, Record, RecordType, rdata},
     serialize::binary::{BinDecodable, BinDecoder, BinEncodable, BinEncoder},
 };
+use model::{https::is_within, remote::INTERNAL_DOMAIN};
 
 use crate::zone::{Addresses, Lookup, Zone};
 
@@ -47,6 +48,15 @@ pub struct Question {
     query: Query,
     /// The largest datagram that the asker takes, if it speaks EDNS.
     payload: Option<u16>,
+    wants_signatures: bool,
+}
+
+/// Equal for questions that can share a response.
+#[derive(PartialEq, Eq, Hash)]
+pub(crate) struct QuestionKey {
+    query: Query,
+    payload: Option<u16>,
+    flags: [bool; 3],
 }
 
 /// Understands a message that came in.
@@ -78,6 +88,7 @@ pub fn parse(bytes: &[u8]) -> Parsed {
     let asked = Question {
         metadata,
         payload: message.edns.as_ref().map(Edns::max_payload),
+        wants_signatures: message.edns.as_ref().is_some_and(|edns| edns.flags().dnssec_ok),
         query,
     };
     if message.version() > 0 {
@@ -195,6 +206,11 @@ impl Question {
         bytes(&self.response(code), limit)
     }
 
+    /// The name does not exist.
+    pub fn not_found(&self) -> Vec<u8> {
+        self.failed(ResponseCode::NXDomain, SMALL)
+    }
+
     /// Nobody could say.
     pub fn server_failure(&self) -> Vec<u8> {
         self.failed(ResponseCode::ServFail, SMALL)
@@ -258,6 +274,51 @@ impl Question {
         self.is_for_ipv6() || matches!(self.query.query_type, RecordType::A | RecordType::ANY)
     }
 
+    /// True if the answer may have addresses. HTTPS records have them as hints.
+    pub fn may_yield_addresses(&self) -> bool {
+        self.is_for_addresses() || self.query.query_type == RecordType::HTTPS
+    }
+
+    /// True if the name is in the domain `internal`.
+    pub fn is_internal(&self) -> bool {
+        self.name().is_some_and(|name| is_within(&name, INTERNAL_DOMAIN))
+    }
+
+    pub(crate) fn key(&self) -> QuestionKey {
+        QuestionKey {
+            query: self.query.clone(),
+            payload: self.payload,
+            flags: [
+                self.wants_signatures,
+                self.metadata.checking_disabled,
+                self.metadata.recursion_desired,
+            ],
+        }
+    }
+
+    /// The response to a question with the same key, with the ID and the name's capitals of `question`: clients compare both.
+    pub(crate) fn adopt(&self, question: &[u8], response: &[u8]) -> Vec<u8> {
+        let mut response = with_id(response, self.number());
+        let end = HEADER + self.query.name.iter().map(|label| label.len() + 1).sum::<usize>();
+        if let (Some(own), Some(other)) = (question.get(HEADER..end), response.get_mut(HEADER..end))
+            && own.eq_ignore_ascii_case(other)
+        {
+            other.copy_from_slice(own);
+        }
+        response
+    }
+
+    /// A query for the name with one more label; none if that name is too long.
+    pub(crate) fn query_below(&self, label: &str) -> Option<Vec<u8>> {
+        let mut message = Message::query();
+        message.metadata.recursion_desired = true;
+        message.add_query(Query::query(
+            self.query.name.prepend_label(label).ok()?,
+            RecordType::A,
+        ));
+        message.to_vec().ok()
+    }
+
     /// True if IPv6 addresses are asked for.
     pub fn is_for_ipv6(&self) -> bool {
         self.query.query_type == RecordType::AAAA
@@ -293,6 +354,12 @@ fn truncate_to(message: &mut Message, limit: u16) {
         message.answers.truncate(room);
         message.metadata.truncation = true;
     }
+}
+
+/// True if a response is `SERVFAIL` or `REFUSED`.
+pub(crate) fn is_failure(response: &[u8]) -> bool {
+    let code = Header::read(&mut BinDecoder::new(response)).map(|header| header.metadata.response_code);
+    matches!(code, Ok(ResponseCode::ServFail | ResponseCode::Refused))
 }
 
 /// The same message under another number.

@@ -1,10 +1,12 @@
 //! The name server for devices and the LAN. It answers the routes' names with its own address, and forwards all other queries.
 
-use crate::forward::{self, Source, Transport};
+use crate::forward::Transport;
+use crate::loop_guard::LoopGuard;
 use crate::message::Question;
 use crate::resolvers;
 use crate::serve::{Server, serve};
 use crate::sockets::Sockets;
+use model::remote::{INTERNAL_DOMAIN, is_public};
 use socket2::{Domain, Socket, Type};
 use std::collections::BTreeSet;
 use std::io;
@@ -53,6 +55,7 @@ impl RouteServer {
             Arc::new(Answers {
                 address: *address.ip(),
                 zone,
+                guard: LoopGuard::new(),
             }),
             stopped,
         ));
@@ -63,12 +66,23 @@ impl RouteServer {
 struct Answers {
     address: Ipv4Addr,
     zone: watch::Receiver<RouteZone>,
+    guard: LoopGuard,
 }
 
 impl Server for Answers {
     fn answer_now(&self, asked: &Question, _: Transport) -> Option<Vec<u8>> {
-        let is_own = self.zone.borrow().names.contains(&asked.name()?);
-        is_own.then(|| asked.with_addresses(&[self.address]))
+        let (name, zone) = (asked.name()?, self.zone.borrow());
+        if zone.names.contains(&name) {
+            Some(asked.with_addresses(&[self.address]))
+        } else if name == INTERNAL_DOMAIN {
+            // Resolvers take the denial of a domain for that of all its names (RFC 8020).
+            Some(asked.with_addresses(&[]))
+        } else if asked.is_internal() && zone.upstream.is_some_and(is_public) {
+            // Only a server of the LAN may know further names in that domain.
+            Some(asked.not_found())
+        } else {
+            self.guard.answer_probe(asked)
+        }
     }
 
     async fn answer_later(&self, asked: &Question, question: &[u8], transport: Transport) -> Vec<u8> {
@@ -79,6 +93,6 @@ impl Server for Answers {
         };
         // A board may have this server as its own, by DHCP.
         servers.retain(|server| server.ip() != self.address);
-        forward::ask(asked, question, &servers, &Source::Board, transport).await
+        self.guard.forward(asked, question, &servers, transport).await
     }
 }

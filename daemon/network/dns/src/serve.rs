@@ -13,6 +13,7 @@ use std::{
 };
 
 use model::network_map::NetworkMap;
+use model::route::RouteNames;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpStream, UdpSocket},
@@ -80,6 +81,8 @@ pub trait Server: Send + Sync + 'static {
 pub struct TaskServer {
     /// The board's networks; none before the first network map.
     network_map: watch::Receiver<Option<Arc<NetworkMap>>>,
+    /// The routes' names.
+    routes: watch::Receiver<Arc<RouteNames>>,
     /// The task's own part of the answers.
     dns: watch::Receiver<Arc<TaskDns>>,
     /// The task's namespace.
@@ -190,11 +193,13 @@ impl TaskServer {
     /// A server for a task that has just come, or that a new daemon took over.
     pub fn new(
         network_map: watch::Receiver<Option<Arc<NetworkMap>>>,
+        routes: watch::Receiver<Arc<RouteNames>>,
         dns: watch::Receiver<Arc<TaskDns>>,
         namespace: TaskNamespace,
     ) -> Self {
         TaskServer {
             network_map,
+            routes,
             dns,
             namespace,
             turns: Default::default(),
@@ -228,9 +233,22 @@ impl TaskServer {
         // Each kind by itself, for callers ask AAAA beside A: with two tasks the same one would always be the first.
         let [ipv4, ipv6] = &self.turns;
         let turns = if asked.is_for_ipv6() { ipv6 } else { ipv4 };
-        let answer = asked.answer(zone, turns.load(Ordering::Relaxed), limit)?;
+        let Some(answer) = asked.answer(zone, turns.load(Ordering::Relaxed), limit) else {
+            return self.answer_for_route(zone, asked);
+        };
         turns.fetch_add(usize::from(asked.is_for_addresses()), Ordering::Relaxed);
         Some(answer)
+    }
+
+    /// The answer for a route's name. Records such as MX and TXT are left to the domain's own servers.
+    fn answer_for_route(&self, zone: &Zone<'_>, asked: &Question) -> Option<Vec<u8>> {
+        let routes = self.routes.borrow().clone();
+        let is_route = asked.may_yield_addresses() && routes.names.contains(&asked.name()?);
+        // A task on the LAN can't reach its own board there, and that board may hold the floating address.
+        let floating = routes.floating.filter(|_| zone.dns.on_lan.is_none());
+        let address = floating.unwrap_or(self.namespace.gateway);
+        // A network that the map still lacks may have the name as an alias.
+        (is_route && zone.is_whole() && !zone.is_closed()).then(|| asked.with_addresses(&[address]))
     }
 
     /// Waits a while for a map that has all of the task's networks, and in which the container runs that is asked for.

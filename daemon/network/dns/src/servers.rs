@@ -9,6 +9,7 @@ use std::{
 use futures::{StreamExt, future::join_all, stream};
 use model::TaskId;
 use model::network_map::NetworkMap;
+use model::route::RouteNames;
 use tokio::{
     sync::{oneshot, watch},
     task::JoinHandle,
@@ -30,6 +31,7 @@ const AT_ONCE: usize = 8;
 /// One server for each task that is to be answered, all with one network map.
 pub struct Servers {
     network_map: watch::Sender<Option<Arc<NetworkMap>>>,
+    routes: watch::Sender<Arc<RouteNames>>,
     running: HashMap<TaskId, Server>,
 }
 
@@ -47,6 +49,7 @@ impl Servers {
     pub fn new() -> Self {
         Servers {
             network_map: watch::Sender::new(None),
+            routes: watch::Sender::default(),
             running: HashMap::new(),
         }
     }
@@ -61,6 +64,9 @@ impl Servers {
     pub async fn apply(&mut self, state: &State) -> BTreeMap<TaskId, String> {
         if let Some(network_map) = &state.network_map {
             self.network_map.send_replace(Some(network_map.clone()));
+        }
+        if let Some(routes) = &state.routes {
+            self.routes.send_replace(routes.clone());
         }
         let stays = |id: &TaskId, server: &Server| {
             let wanted = state
@@ -79,14 +85,16 @@ impl Servers {
                 None => missing.push((id, task)),
             }
         }
-        let network_map = &self.network_map;
-        let made =
-            stream::iter(missing)
-                .map(|(id, task)| async move {
-                    (id.clone(), Server::start(id, task, network_map.subscribe()).await)
-                })
-                .buffer_unordered(AT_ONCE)
-                .collect::<Vec<_>>();
+        let (network_map, routes) = (&self.network_map, &self.routes);
+        let made = stream::iter(missing)
+            .map(|(id, task)| async move {
+                (
+                    id.clone(),
+                    Server::start(id, task, network_map.subscribe(), routes.subscribe()).await,
+                )
+            })
+            .buffer_unordered(AT_ONCE)
+            .collect::<Vec<_>>();
         let mut failed = BTreeMap::new();
         for (id, server) in made.await {
             match server {
@@ -113,12 +121,13 @@ impl Server {
         id: &TaskId,
         task: &Task,
         network_map: watch::Receiver<Option<Arc<NetworkMap>>>,
+        routes: watch::Receiver<Arc<RouteNames>>,
     ) -> Result<Self, nftables::Error> {
         let namespace = task.namespace.clone();
         let sockets = Sockets::open(id, &namespace.path).await?;
         let dns = watch::Sender::new(Arc::new(task.dns.clone()));
         let (stop, stopped) = oneshot::channel();
-        let server = TaskServer::new(network_map, dns.subscribe(), namespace.clone());
+        let server = TaskServer::new(network_map, routes, dns.subscribe(), namespace.clone());
         let running = tokio::spawn(serve::serve(sockets, Arc::new(server), stopped));
         Ok(Server {
             namespace,

@@ -3,10 +3,11 @@
 //! The law: a change from one state to another, applied to the one, gives the other. A new connection begins with the empty state, so
 //! its first message is whole, whatever the process did before.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+use std::{collections::BTreeMap, net::Ipv4Addr, path::PathBuf, sync::Arc};
 
 use model::TaskId;
 use model::network_map::{NetworkMap, NetworkMapChange};
+use model::route::RouteNames;
 use serde::{Deserialize, Serialize};
 
 use crate::zone::TaskDns;
@@ -16,6 +17,8 @@ use crate::zone::TaskDns;
 pub struct State {
     /// The board's networks; none as long as the daemon has not received them: what the process knows then stays.
     pub network_map: Option<Arc<NetworkMap>>,
+    /// The routes' names; none until the daemon has some.
+    pub routes: Option<Arc<RouteNames>>,
     /// The tasks to answer; nobody else.
     pub tasks: BTreeMap<TaskId, Arc<Task>>,
 }
@@ -36,6 +39,8 @@ pub struct TaskNamespace {
     pub path: PathBuf,
     /// The namespace's own number: a task that was detached and attached again has another one at the same place.
     pub inode: u64,
+    /// The board's address on the namespace's bridge.
+    pub gateway: Ipv4Addr,
     /// The board's `resolv.conf`.
     pub resolv_conf: PathBuf,
 }
@@ -45,6 +50,8 @@ pub struct TaskNamespace {
 pub struct StateChange {
     /// None if the networks are the same, or not known.
     network_map: Option<NetworkMapChange>,
+    /// None if the routes' names are the same, or not known.
+    routes: Option<Arc<RouteNames>>,
     /// Tasks that are new, or other than before.
     tasks: BTreeMap<TaskId, Arc<Task>>,
     /// Tasks that are no more.
@@ -78,6 +85,7 @@ impl StateChange {
                 NetworkMapChange::between(before.network_map.as_deref().unwrap_or(&nothing), network_map)
             }),
             tasks: tasks.map(|(id, task)| (id.clone(), task.clone())).collect(),
+            routes: after.routes.clone().filter(|_| after.routes != before.routes),
             gone: gone.cloned().collect(),
         }
     }
@@ -88,6 +96,7 @@ impl StateChange {
             let known = before.network_map.unwrap_or_default();
             before.network_map = Some(Arc::new(change.apply(&known)));
         }
+        before.routes = self.routes.or(before.routes);
         before.tasks.retain(|id, _| !self.gone.contains(id));
         before.tasks.extend(self.tasks);
         before
@@ -96,8 +105,6 @@ impl StateChange {
 
 #[cfg(test)]
 mod tests {
-    use std::net::Ipv4Addr;
-
     use proptest::prelude::*;
 
     use super::*;
@@ -107,6 +114,7 @@ mod tests {
             namespace: TaskNamespace {
                 path: "/run/t".into(),
                 inode: u64::from(number % 2),
+                gateway: Ipv4Addr::new(172, 30, 0, 1),
                 resolv_conf: "/etc/resolv.conf".into(),
             },
             dns: TaskDns {
@@ -124,6 +132,10 @@ mod tests {
     fn any_state() -> impl Strategy<Value = State> {
         let tasks = proptest::collection::btree_map(0..6_u8, 0..4_u8, 0..6);
         (proptest::option::of(0..3_u64), tasks).prop_map(|(number, tasks)| State {
+            routes: Some(Arc::new(RouteNames {
+                names: number.iter().map(u64::to_string).collect(),
+                floating: None,
+            })),
             network_map: number.map(|number| {
                 Arc::new(NetworkMap {
                     number,
@@ -150,6 +162,7 @@ mod tests {
     #[test]
     fn a_change_of_one_task_is_sent_alone() {
         let all = |odd: u8| State {
+            routes: None,
             network_map: Some(Arc::default()),
             tasks: (0..200)
                 .map(|n| {

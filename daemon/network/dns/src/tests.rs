@@ -1,6 +1,7 @@
 //! A zone and questions about it.
 
 mod ipv6;
+mod loops;
 mod malformed;
 mod messages;
 mod serve;

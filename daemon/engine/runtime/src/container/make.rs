@@ -7,6 +7,7 @@ use crate::docker_layout;
 use crate::health::Check;
 use crate::layers::layers;
 use crate::oci::{self, Joined, Parts, SecretMount, User};
+use crate::route_hosts::RouteHosts;
 use crate::secrets;
 use containerd::{SNAPSHOTTER, ignore_exists, status_error};
 use containerd_client::services::v1::container::Runtime as RuntimeName;
@@ -284,11 +285,20 @@ impl Container {
             (folder.join(docker_layout::MOUNT_ID), String::new()),
         ];
         let (engine, id) = (self.engine.clone(), self.id.clone());
+        let (joined, has_own_network) = (parts.joined.clone(), parts.network.is_some());
         let write = move || -> std::io::Result<()> {
             std::fs::create_dir_all(&run)?;
             std::fs::create_dir_all(&folder)?;
             for (path, text) in files {
                 std::fs::write(path, text)?;
+            }
+            let is_on_boards_network = match joined {
+                Joined::Usual => !has_own_network,
+                Joined::Nothing => false,
+                Joined::Other(other) => RouteHosts::serves(&other.folder),
+            };
+            if is_on_boards_network {
+                engine.route_hosts.serve(&run)?;
             }
             engine.shims.save(&id, &run)?;
             Check::save(check.as_ref(), &folder)?;

@@ -1,10 +1,11 @@
-//! Answers that wait for a newer network map.
+//! Answers that wait for a newer network map, and the routes' names.
 
 use crate::serve::Server as _;
 use std::{pin::pin, sync::Arc};
 
 use exec::Link;
 use futures::poll;
+use model::route::RouteNames;
 use tokio::sync::watch;
 
 use super::*;
@@ -37,11 +38,16 @@ fn server() -> (TaskServer, watch::Sender<Option<Arc<NetworkMap>>>) {
     let namespace = TaskNamespace {
         path: "/nonexistent".into(),
         inode: 0,
+        gateway: ip("172.30.0.1"),
         resolv_conf: "/nonexistent".into(),
     };
     let (maps, network_map) = watch::channel(with_container(false));
     let (_, dns) = watch::channel(Arc::new(dns));
-    (TaskServer::new(network_map, dns, namespace), maps)
+    let (_, routes) = watch::channel(Arc::new(RouteNames {
+        names: ["blog.example.org".to_owned()].into(),
+        floating: None,
+    }));
+    (TaskServer::new(network_map, routes, dns, namespace), maps)
 }
 
 async fn ask(server: &TaskServer, name: &str) -> Vec<String> {
@@ -68,5 +74,23 @@ async fn a_stopped_container_is_answered_in_the_end_and_services_at_once() {
     assert_eq!(ask(&server, "queue.").await, [VIRTUAL]);
     for name in ["web.", "idle."] {
         assert!(poll!(pin!(ask(&server, name))).is_ready(), "{name}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_routes_name_leads_to_the_board_and_keeps_its_mail_records() {
+    let (server, _maps) = server();
+    assert_eq!(ask(&server, "Blog.example.org.").await, ["172.30.0.1"]);
+    for (kind, is_own) in [
+        (RecordType::AAAA, true),
+        (RecordType::HTTPS, true),
+        (RecordType::MX, false),
+    ] {
+        let asked = asked(&question("blog.example.org.", kind, None));
+        assert_eq!(
+            server.answer_now(&asked, Transport::Udp).is_some(),
+            is_own,
+            "{kind}"
+        );
     }
 }
