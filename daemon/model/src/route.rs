@@ -1,12 +1,10 @@
 //! Routes: the names under which every board passes HTTP and HTTPS on to a service.
 
+mod names;
 mod proxies;
 
-pub use proxies::{TUNNEL_LABEL, TrustedProxies, TunnelTask, VOUCHED_PORTS};
-
-mod names;
-
 pub use names::RouteNames;
+pub use proxies::{TUNNEL_LABEL, TrustedProxies, TunnelTask, VOUCHED_PORTS};
 
 use crate::remote::Gateway;
 use crate::sign_in::{SignedOut, Tokens};
