@@ -14,11 +14,13 @@ use serde::{Deserialize, Serialize};
 use serde_with::{DeserializeFromStr, SerializeDisplay};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::str::FromStr;
 
 /// The web page's default port, at which the page answers only the LAN.
 pub const PAGE_PORT: u16 = 2378;
+/// The address at which the proxy passes the LAN's requests on to the redirect to the page. The packet filter leads no client of port 80 there.
+pub const FALLBACK_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 80);
 
 /// The clients that a route, or a published port at an IPv6 address, answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

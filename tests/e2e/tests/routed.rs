@@ -194,7 +194,8 @@ fn page_from_another_subnet(lab: &Lab, board: &Board) -> Result<()> {
     );
     let add = format!("--net={} ip route add {route}", switch.display());
     lab::call("nsenter", &words(&add))?;
-    page::open(lab, board)?.sees("keeper")
+    // A cluster without a join key has no initial password.
+    page::open_with(lab, board, &page::password(board, &["--new"])?)?.sees("keeper")
 }
 
 /// Only the narrow path is limited. The limit outlasts the daemon and the board's subnet, and a board that leaves the cluster removes it.

@@ -33,6 +33,7 @@ fn a_household_lives_with_the_sign_in() -> Result<()> {
     lab.part("an installed web app", || home.web_app())?;
     lab.part("tokens", || home.tokens())?;
     lab.part("passwords", || home.passwords())?;
+    lab.part("a password that can't be shown", || home.hidden_password_stays())?;
     lab.part("only from the internet", || {
         docker(
             home.board,
@@ -177,6 +178,23 @@ impl Home<'_> {
             "routes got the admin password"
         );
         self.history_has("the password for routes was changed")
+    }
+
+    /// As with a forwarded socket, the command does not see the board's state folder.
+    fn hidden_password_stays(&self) -> Result<()> {
+        let before = page::password(self.board, &[])?;
+        let state = docker(self.board, "info --format {{.DockerRootDir}}")?;
+        let program = lab::cargo::daemon_binary().display().to_string();
+        let script = "mount -t tmpfs none \"$1\" && exec \"$0\" password";
+        let shown = self
+            .board
+            .sh(&["unshare", "--mount", "sh", "-c", script, &program, state.trim()]);
+        contains(&shown.fails()?, "the initial password cannot be shown")?;
+        ensure!(
+            page::password(self.board, &[])? == before,
+            "the password was replaced"
+        );
+        Ok(())
     }
 
     fn history_has(&self, text: &str) -> Result<()> {

@@ -115,7 +115,8 @@ fn clients_of_tunnels_and_proxies_are_the_internet_whatever_their_headers() -> R
         docker(board, "rm -f single").map(drop)
     })?;
     lab.part("a tunnel in the board's network", || home.tunnel_on_host())?;
-    lab.part("a named proxy", || home.named_proxy())
+    lab.part("a named proxy", || home.named_proxy())?;
+    lab.part("a tunnel without routes", || home.tunnel_without_routes())
 }
 
 fn programs(folder: &Path) -> Result<[String; 2]> {
@@ -207,6 +208,7 @@ impl Home<'_> {
                 "404",
             )?;
             contains(&on_switch(self.lab, &words(&curl(&private)))?, "200")?;
+            contains(&on_switch(self.lab, &words(&curl(address)))?, "307")?;
         }
         self.is_lan(&self.place_of("neighbour")?)
     }
@@ -256,6 +258,22 @@ impl Home<'_> {
         let _proxies = self.start_proxies("env")?;
         self.is_internet("env", other)?;
         PROXIES.into_iter().try_for_each(|proxy| self.crowd(proxy))
+    }
+
+    /// No proxy runs, so the redirect to the page has port 80 itself.
+    fn tunnel_without_routes(&self) -> Result<()> {
+        bramble(self.board, &words("swarm settings trusted_proxies=")).ok()?;
+        docker(self.board, "service rm photos blog")?;
+        self.create("lonely", "-l bramble.tunnel=true")?;
+        let (tunnel, neighbour) = (self.place_of("lonely")?, self.place_of("neighbour")?);
+        for address in &self.addresses {
+            self.wait_for(&neighbour, address, "307")?;
+            self.lab
+                .wait_for(&format!("the tunnel's refusal at {address}"), TIMEOUT, || {
+                    Ok(self.status(&tunnel, address).err().map(drop))
+                })?;
+        }
+        Ok(())
     }
 
     /// One visitor uses up its share, and 30 others have ten uploads each at the same time.

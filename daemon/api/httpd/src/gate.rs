@@ -4,7 +4,7 @@ use crate::refusal::{self, Format};
 use admission::{Limited, Limits, Overflow, Pool, Refusal, Source, Ticket, is_on_lan};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use model::route::Routing;
+use model::route::{FALLBACK_ADDRESS, Routing};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,13 +53,16 @@ pub enum Audience {
     Everybody,
     /// Clients on the LAN, except the tunnels and named proxies of this routing.
     Lan(watch::Receiver<Arc<Routing>>),
+    /// The same, and the routes' proxy, which shares its own address with a tunnel in the board's network.
+    LanAndProxy(watch::Receiver<Arc<Routing>>),
 }
 
 impl Audience {
     pub(crate) fn includes(&self, peer: SocketAddr, local: IpAddr) -> bool {
         match self {
             Self::Everybody => true,
-            Self::Lan(routing) => {
+            Self::LanAndProxy(_) if local == IpAddr::V4(FALLBACK_ADDRESS) => true,
+            Self::Lan(routing) | Self::LanAndProxy(routing) => {
                 is_on_lan(peer.ip())
                     && !routing
                         .borrow()
@@ -102,9 +105,10 @@ impl Gate {
     }
 
     /// Nobody signs in there.
-    pub fn port_80() -> Self {
+    pub fn port_80(audience: Audience) -> Self {
         let pool = Pool::new("connections to port 80", REDIRECTS);
-        Self::new(pool.clone(), pool, Format::Text)
+        let gate = Self::new(pool.clone(), pool, Format::Text);
+        Self { audience, ..gate }
     }
 
     pub fn api_tls() -> Self {

@@ -1,6 +1,6 @@
 //! Listeners and their connections.
 
-use crate::gate::{API_HEAD, Admission, BROWSER_HEAD, Gate};
+use crate::gate::{API_HEAD, Admission, Audience, BROWSER_HEAD, Gate};
 use crate::hijack;
 use crate::refusal::{self, Format};
 use crate::unread_body::UnreadBody;
@@ -158,12 +158,17 @@ fn admit_local(
 }
 
 /// Serves short answers to strangers at a TCP port until shutdown, with the limits of port 80.
-pub async fn serve_tcp(listener: TcpListener, router: Router, shutdown: CancellationToken) {
+pub async fn serve_tcp(
+    listener: TcpListener,
+    audience: Audience,
+    router: Router,
+    shutdown: CancellationToken,
+) {
     let serve = |stream: Limited<TcpStream>, from: SocketAddr, admission: Admission| {
         let browser = Some(Browser { from, admission });
         Some(answer_all(stream, router.clone(), browser, shutdown.clone()))
     };
-    accept_each_tcp(listener, Gate::port_80(), &shutdown, serve).await;
+    accept_each_tcp(listener, Gate::port_80(audience), &shutdown, serve).await;
 }
 
 /// Serves an authenticated client of the Engine API, or refuses it if there are too many.

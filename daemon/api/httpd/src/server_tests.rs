@@ -1,6 +1,7 @@
 use super::*;
 use crate::gate::{BROWSERS, SOCKET_CLIENTS};
 use axum::routing::get;
+use model::route::{FALLBACK_ADDRESS, Routing, TunnelTask};
 use nix::sys::socket::getsockopt;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::watch;
@@ -52,7 +53,7 @@ fn page() -> SocketAddr {
     let no_tls = watch::channel(None).1;
     tokio::spawn(crate::serve_both(
         listener,
-        crate::Audience::Lan(tokio::sync::watch::channel(Default::default()).1),
+        Audience::Lan(tokio::sync::watch::channel(Default::default()).1),
         no_tls,
         routes(),
         CancellationToken::new(),
@@ -88,12 +89,34 @@ fn assert_status(answer: &str, status: u16) {
 async fn a_large_head_gets_431_from_the_page_and_port_80() {
     let listener = listen(([127, 0, 0, 1], 0).into()).unwrap();
     let port_80 = listener.local_addr().unwrap();
-    tokio::spawn(serve_tcp(listener, routes(), CancellationToken::new()));
+    tokio::spawn(serve_tcp(
+        listener,
+        Audience::Everybody,
+        routes(),
+        CancellationToken::new(),
+    ));
     for address in [page(), port_80] {
         for (padding, status) in [(15 << 10, 200), (32 << 10, 431), (1 << 20, 431)] {
             assert_status(&ask(&mut connect(1, address).await, "/", padding).await, status);
         }
     }
+}
+
+#[test]
+fn port_80_answers_the_lan_and_the_proxy_but_no_tunnel() {
+    let mut routing = Routing::default();
+    routing.proxies.tasks.push(TunnelTask {
+        is_local: true,
+        is_on_host: true,
+        ..TunnelTask::default()
+    });
+    let routing = watch::channel(std::sync::Arc::new(routing)).1;
+    let (page, port_80) = (Audience::Lan(routing.clone()), Audience::LanAndProxy(routing));
+    let [unvouched, vouched] = [40_000_u16, 61_000].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+    assert!(port_80.includes(vouched, vouched.ip()));
+    assert!(!port_80.includes(unvouched, unvouched.ip()));
+    assert!(port_80.includes(unvouched, FALLBACK_ADDRESS.into()));
+    assert!(!page.includes(unvouched, FALLBACK_ADDRESS.into()));
 }
 
 #[tokio::test]

@@ -98,7 +98,8 @@ impl WebPage {
             routing,
             port_80,
         } = self;
-        let redirecting = serve_port_80(port_80, shown.subscribe(), shutdown.clone());
+        let audience = Audience::LanAndProxy(routing.clone());
+        let redirecting = serve_port_80(port_80, audience, shown.subscribe(), shutdown.clone());
         let page = Page {
             router: page,
             tls: tls.page.subscribe(),
@@ -119,11 +120,12 @@ impl WebPage {
 
 async fn serve_port_80(
     listener: Option<TcpListener>,
+    audience: Audience,
     shown: watch::Receiver<Option<SocketAddr>>,
     shutdown: CancellationToken,
 ) {
     if let Some(listener) = listener {
-        httpd::serve_tcp(listener, web::port_80(shown), shutdown).await;
+        httpd::serve_tcp(listener, audience, web::port_80(shown), shutdown).await;
     }
 }
 

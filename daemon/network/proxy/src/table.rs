@@ -1,7 +1,7 @@
 //! What the daemon tells the proxy, derived from the board's network map. Pure.
 
 use model::network_map::NetworkMap;
-use model::route::{Https, ProxyPorts, Reach, TrustedProxies};
+use model::route::{FALLBACK_ADDRESS, Https, ProxyPorts, Reach, TrustedProxies};
 use model::sign_in::{SignedOut, Tokens};
 use model::{Hidden, ServiceId};
 use serde::{Deserialize, Serialize};
@@ -66,7 +66,7 @@ pub(crate) struct Updated {
 }
 
 impl Table {
-    /// The table of a board. `fallback` is a port at its loopback address.
+    /// The table of a board. `fallback` is a port at [`FALLBACK_ADDRESS`].
     pub fn of(network_map: &NetworkMap, fallback: Option<u16>) -> Self {
         let routing = &network_map.routing;
         if routing.routes.is_empty() {
@@ -109,7 +109,7 @@ impl Table {
         }
         Self {
             hosts,
-            fallback: fallback.map(|port| (Ipv4Addr::LOCALHOST, port).into()),
+            fallback: fallback.map(|port| (FALLBACK_ADDRESS, port).into()),
             https: routing.https.clone(),
             proxies: routing.proxies.clone(),
             password: routing.password.clone(),

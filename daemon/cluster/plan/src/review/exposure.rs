@@ -6,6 +6,7 @@
 //! | takes the label from a tunnel | question | refusal |
 //! | removes an administrator's tunnel | | refusal |
 //! | weakens or bypasses a sign-in for the LAN | caution | caution |
+//! | exempts the LAN from a sign-in (`bramble.sign_in=internet`) | caution | caution |
 
 use crate::entrances;
 use management::{Audience, Consequence, ConsequenceKind, Entrance, EntranceKind, Verdict};
@@ -388,6 +389,10 @@ mod tests {
         let changes = [
             ("", "web open"),
             ("web route=a guarded", "web route=a guarded open"),
+            (
+                "web route=a sign_in=internet",
+                "web route=a sign_in=internet open",
+            ),
             ("web route=a open", "web route=a,b open"),
             ("web route=a open", "web route=a:9000 open"),
             ("web route=a open", "web route=a open 81:80"),
@@ -405,6 +410,8 @@ mod tests {
             (guarded, "web route=a open"),
             ("web route=a open sign_in=internet", "web route=a open"),
             (guarded, "web route=a open guarded sign_in.except=/apis"),
+            (guarded, "web route=a open sign_in=internet sign_in.except=/apis"),
+            (guarded, "web route=a open sign_in=internet 80:80"),
             (guarded, "web open 81:80"),
             (guarded, "web route=a open guarded 80:80"),
             (guarded, "renamed route=b open"),

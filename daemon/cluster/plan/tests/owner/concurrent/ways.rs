@@ -13,6 +13,7 @@ use model::errdefs::Error;
 use model::{AccessRole, Service, ServiceSpec, UPDATE_LABEL};
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
+use state::View;
 
 type Way = (&'static str, fn(&mut User));
 
@@ -73,7 +74,12 @@ impl File {
             "label:bramble.route=shop",
         ];
         own.extend(self.is_open.then_some("label:bramble.reach=internet"));
-        own.extend(self.has_sign_in.then_some("label:bramble.sign_in=true"));
+        // Every second release exempts the LAN, so updates and their ways back cross both values.
+        let sign_in = match self.web % 2 {
+            0 => "label:bramble.sign_in=internet",
+            _ => "label:bramble.sign_in=true",
+        };
+        own.extend(self.has_sign_in.then_some(sign_in));
         let name = if self.is_renamed { RENAMED } else { "shop_web" };
         let (db, web) = (image("db", self.db), image("web", self.web));
         let mut services = vec![
@@ -107,6 +113,18 @@ impl File {
 
 fn image(repository: &str, release: u32) -> String {
     format!("image={repository}:1@{}", digest(release))
+}
+
+/// True if a service's sign-in has stopped asking the LAN.
+fn exempts_lan(before: &View, after: &View) -> bool {
+    let has =
+        |service: &Service, value: &str| service.spec.labels.get(SIGN_IN).is_some_and(|own| own == value);
+    before.members_of(APP).any(|old| {
+        has(old, "true")
+            && after
+                .members_of(APP)
+                .any(|new| new.id == old.id && has(new, "internet"))
+    })
 }
 
 fn revision(service: &Service) -> ServiceRevision {
@@ -446,6 +464,10 @@ impl User {
                 .filter(|one| one.kind == kind && one.verdict >= Verdict::Caution);
             all.filter_map(|one| one.service.clone()).collect()
         };
+        assert!(
+            !exempts_lan(&before, &home.simulated.view) || !warnings(ConsequenceKind::Exposure).is_empty(),
+            "the sign-in has stopped asking the LAN without a warning"
+        );
         let consent = Consent {
             skips_backup,
             unsaved: warnings(ConsequenceKind::NewImage),
