@@ -74,6 +74,8 @@ pub struct LocalContainer {
     pub error: String,
     /// The kernel killed a process of it for want of memory.
     pub oom_killed: bool,
+    /// The reason why the limits of its last change could not be applied.
+    pub refused_limits: Option<String>,
     /// The number of times that its restart policy has started it again; only of standalone containers.
     pub restarts: u64,
     /// The time of its last start, if it was started.

@@ -9,6 +9,7 @@ pub fn settings_of_containers_are_in_force_and_shown(lab: &Lab) -> Result<()> {
     let board = lab.board(1);
     docker(board, "pull -q busybox")?;
     made_anew(board)?;
+    leaves_none(board)?;
     in_force(board)?;
     shared_with_others(board)?;
     without_effect(board)
@@ -57,6 +58,21 @@ fn made_anew(board: &Board) -> Result<()> {
     docker(board, "rm -f -v old new").map(drop)
 }
 
+fn leaves_none(board: &Board) -> Result<()> {
+    docker(
+        board,
+        "create --name alone --network none busybox ls /sys/class/net",
+    )?;
+    for (network, has_link) in [("none", false), ("bridge", true)] {
+        docker(board, "network disconnect none alone")?;
+        docker(board, &format!("network connect {network} alone"))?;
+        assert_eq!(docker(board, "start -a alone")?.contains("eth0"), has_link);
+        let networks = &shown(board, "alone")?["NetworkSettings"]["Networks"];
+        ensure!(networks[network].is_object(), "{networks}");
+    }
+    docker(board, "rm -f alone").map(drop)
+}
+
 fn in_force(board: &Board) -> Result<()> {
     let said = docker(
         board,
@@ -87,6 +103,7 @@ fn in_force(board: &Board) -> Result<()> {
         "run -d --name limits --pids-limit 50 --cpu-shares 200 busybox sleep 1000",
     )?;
     docker(board, "update --cpu-shares 300 limits")?;
+    refused(board, "update --cpu-shares 400 --cpuset-mems 63 limits")?;
     assert_eq!(shown(board, "limits")?["HostConfig"]["CpuShares"], 300);
     docker(board, "rm -f limits").map(drop)
 }

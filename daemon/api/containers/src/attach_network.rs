@@ -60,12 +60,10 @@ impl Containers {
             .await
     }
 
-    /// True if a container is stopped, and has this network mode: `host` or `none`. Such a container can join no other network, so
+    /// True if a container is stopped, and both its mode and this network are `host`. Such a container can join no other network, so
     /// after a disconnect it starts in the same mode, as in Docker. Watchtower and Portainer do this when they recreate containers.
     pub async fn returns_to(&self, container: &ClusterContainer, network: &str) -> bool {
-        matches!(network, "host" | "none")
-            && networks_of(container) == [network]
-            && self.is_stopped(container).await
+        network == "host" && networks_of(container) == [network] && self.is_stopped(container).await
     }
 
     /// True of a container that is there and does not run, as its board says.

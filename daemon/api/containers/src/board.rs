@@ -17,6 +17,9 @@ pub struct BoardContainer {
     pub state: LocalState,
     /// The last change that its board has taken (`Standalone::edition`).
     pub edition: u64,
+    /// The reason why the limits of its last change could not be applied.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refused_limits: Option<String>,
     /// Its mounts.
     pub mounts: Vec<LocalMount>,
 }

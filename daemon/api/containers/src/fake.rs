@@ -212,6 +212,7 @@ impl Board for FakeBoard {
         Ok(BoardContainer {
             state: *self.cluster.state.lock().unwrap(),
             edition,
+            refused_limits: None,
             mounts: Vec::new(),
         })
     }

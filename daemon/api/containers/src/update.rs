@@ -3,7 +3,7 @@
 use crate::create::{check_name, update, usage_warnings};
 use crate::{ClusterContainer, Containers, Error};
 use controlapi::{ContainerChange, Request};
-use model::{HostConfig, StandaloneChange};
+use model::{HostConfig, StandaloneChange, Task};
 use std::time::Duration;
 
 /// The timeout for a container's board to apply a change.
@@ -36,7 +36,7 @@ impl Containers {
     /// Changes a container's limits, and its restart policy if `names_policy`. Warnings about what has no effect.
     ///
     /// # Errors
-    /// 400 for a wrong value.
+    /// 400 for a wrong value, 500 for a limit that the kernel refuses.
     pub async fn update(
         &self,
         container: &ClusterContainer,
@@ -47,9 +47,30 @@ impl Containers {
         let mut warnings = usage_warnings(config, &self.boards.cgroup_version().await);
         if change != StandaloneChange::default() {
             let change = ContainerChange::Settings(Box::new(change));
-            warnings.extend(self.change(container, change).await?);
+            match self.change(container, change).await? {
+                Some(unconfirmed) => warnings.push(unconfirmed),
+                None => self.check_limits(container).await?,
+            }
         }
         Ok(warnings)
+    }
+
+    /// Fails if the board could not apply the new limits. The settings of `before` then return, or the next start would fail too.
+    async fn check_limits(&self, before: &ClusterContainer) -> Result<(), Error> {
+        let board = self.boards.of(&before.node);
+        let status = board.container(&before.id, 0).await;
+        let Some(cause) = status.ok().and_then(|status| status.refused_limits) else {
+            return Ok(());
+        };
+        self.change(
+            before,
+            ContainerChange::RevertSettings(Box::new(Task::clone(&before.task))),
+        )
+        .await?;
+        Err(Error::Internal(format!(
+            "Cannot update container {}: {cause}",
+            before.task.name()
+        )))
     }
 
     /// Changes a container, and waits until its board has applied the change. Returns a message for the user if the board has not.

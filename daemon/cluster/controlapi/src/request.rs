@@ -128,6 +128,8 @@ pub enum ContainerChange {
     Connect(Box<NetworkAttachmentConfig>),
     /// Replaces its settings in a network that it is in.
     Reconnect(Box<NetworkAttachmentConfig>),
+    /// Restores the limits and the restart policy of this earlier version of its task.
+    RevertSettings(Box<model::Task>),
     /// Disconnects it from a network.
     Disconnect {
         /// The network's id, or the name of a predefined or removed network.
@@ -233,6 +235,7 @@ impl Request {
             Self::ChangeContainer(id, change) => match change {
                 ContainerChange::Name(name) => standalone::rename(view, &id, &name, now),
                 ContainerChange::Settings(change) => standalone::change(view, &id, &change, now),
+                ContainerChange::RevertSettings(task) => standalone::revert_settings(view, &id, &task, now),
                 ContainerChange::Connect(network) => standalone::connect(view, &id, *network, now),
                 ContainerChange::Reconnect(network) => standalone::reconnect(view, &id, *network, now),
                 ContainerChange::Disconnect { network, is_stopped } => {

@@ -176,5 +176,30 @@ pub fn change(
     Ok(changed(service, standalone, now))
 }
 
+/// Undoes a [`change`]. `before` is the container's task before that change.
+///
+/// # Errors
+/// [`Error`] if there is no such container.
+pub fn revert_settings(
+    view: &View,
+    id: &ServiceId,
+    before: &model::Task,
+    now: Timestamp,
+) -> Result<Transaction, Error> {
+    let (mut service, mut standalone) = find(view, id)?;
+    service
+        .spec
+        .task_template
+        .resources
+        .clone_from(&before.spec.resources);
+    if let Some(old) = &before.origin.standalone {
+        standalone.restart = old.restart;
+        if let (Some(request), Some(old)) = (&mut standalone.request, &old.request) {
+            request.host_config.clone_from(&old.host_config);
+        }
+    }
+    Ok(changed(service, standalone, now))
+}
+
 #[cfg(test)]
 mod tests;

@@ -1,5 +1,5 @@
 //! Files of a container that `docker ps` and `inspect` show: its task, the time of its start, its address on the board's network.
-//! Losing any of them loses a column, never a container.
+//! Damage to any of them loses a column, never a container.
 
 use exec::Sandbox;
 use jiff::SignedDuration;
@@ -45,6 +45,34 @@ pub(crate) fn update_task(folder: &Path, task: &Task) -> std::io::Result<()> {
 /// Reads a container's task.
 pub(crate) fn load_task(folder: &Path) -> Option<Task> {
     serde_json::from_slice(&std::fs::read(folder.join(TASK_FILE)).ok()?).ok()
+}
+
+/// The task to list a container with. None during a removal, which deletes the file before containerd's record.
+pub(crate) fn listed_task(folder: &Path, id: &str) -> Option<Task> {
+    let bytes = match std::fs::read(folder.join(TASK_FILE)) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return None,
+        read => read.unwrap_or_default(),
+    };
+    Some(serde_json::from_slice(&bytes).unwrap_or_else(|_| Task {
+        id: id.into(),
+        ..Task::default()
+    }))
+}
+
+const REFUSED_LIMITS: &str = "refused-limits.json";
+
+/// Saves why the limits of a standalone container's last change could not be applied.
+pub(crate) fn save_refused_limits(run: &Path, edition: u64, cause: &str) {
+    put(
+        &run.join(REFUSED_LIMITS),
+        &serde_json::to_vec(&(edition, cause)).unwrap_or_default(),
+    );
+}
+
+/// Reads that cause, if it belongs to this change.
+pub(crate) fn load_refused_limits(run: &Path, edition: u64) -> Option<String> {
+    let (refused, cause): (u64, String) = read(&run.join(REFUSED_LIMITS)).ok()??;
+    (refused == edition).then_some(cause)
 }
 
 /// Smaller adjustments are routine corrections, not jumps.
@@ -146,6 +174,14 @@ pub(crate) fn timestamp(at: Option<prost_types::Timestamp>) -> Timestamp {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_half_removed_container_is_not_listed_but_a_damaged_container_is() {
+        let folder = tempfile::tempdir().unwrap();
+        assert_eq!(listed_task(folder.path(), "t"), None);
+        std::fs::write(folder.path().join(TASK_FILE), "").unwrap();
+        assert_eq!(listed_task(folder.path(), "t").unwrap().id.as_str(), "t");
+    }
 
     #[test]
     fn a_start_in_1970_is_shown_by_the_clock_of_today() {

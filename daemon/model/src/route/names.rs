@@ -16,13 +16,13 @@ pub struct RouteNames {
 }
 
 impl RouteNames {
-    /// Leaves out a name whose HTTPS may work only at the address in the DNS: a tunnel or another board may have its certificate.
+    /// A public name needs a certificate, which proves that the name is the owner's: the role `deploy` can give a route any name.
+    /// Without a floating address a private name needs a certificate too, as only another board may have its key.
     pub fn of(routing: &Routing, floating: Option<Ipv4Addr>) -> Self {
         let is_served = |name: &&String| {
             let mut certified = routing.https.certificates.iter().flat_map(|one| &one.names);
             let is_private = PRIVATE_DOMAINS.iter().any(|domain| is_within(name, domain));
-            (floating.is_some() && (is_private || routing.proxies.is_empty()))
-                || certified.any(|pattern| covers(pattern, name))
+            (floating.is_some() && is_private) || certified.any(|pattern| covers(pattern, name))
         };
         let page = routing.gateway.iter().map(|gateway| &gateway.page_name);
         let all = routing.routes.iter().map(|route| &route.name).chain(page);
@@ -40,17 +40,15 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_name_whose_certificate_is_elsewhere_is_left_to_the_dns() {
+    fn a_public_name_without_a_certificate_is_left_to_the_dns() {
         let all = ["a.example.net", "a.example.org", "a.internal"];
         let routes = all.map(|name| json!({"name": name, "service": "a", "port": 80}));
         let wildcard = json!({"names": ["*.example.org"], "chain": "", "key": ""});
         let routing = json!({"routes": routes, "https": {"certificates": [wildcard]}});
-        let mut routing: Routing = serde_json::from_value(routing).unwrap();
+        let routing: Routing = serde_json::from_value(routing).unwrap();
         let floating = Some(Ipv4Addr::new(192, 168, 1, 50));
         let names = |routing: &Routing, floating| Vec::from_iter(RouteNames::of(routing, floating).names);
-        assert_eq!(names(&routing, floating), all);
         assert_eq!(names(&routing, None), ["a.example.org"]);
-        routing.proxies.named = "192.168.1.5".parse().unwrap();
         assert_eq!(names(&routing, floating), ["a.example.org", "a.internal"]);
     }
 }

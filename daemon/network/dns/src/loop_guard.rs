@@ -9,7 +9,7 @@ use crate::message::{Parsed, Question, QuestionKey, is_failure, parse};
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Once};
+use std::sync::{Arc, LazyLock, Once};
 use std::time::Duration;
 use tokio::sync::{OnceCell, broadcast};
 use tokio::time::{Instant, sleep};
@@ -32,8 +32,8 @@ type SharedOutcome = Arc<OnceCell<Outcome>>;
 /// The forwarded queries of one server.
 pub struct LoopGuard {
     queries: Mutex<HashMap<(QuestionKey, Transport), SharedOutcome>>,
-    /// The numbers of the probes that have arrived.
-    probes: broadcast::Sender<u64>,
+    /// The numbers of the probes that have arrived. Lazy, as each task has a guard and few ever probe.
+    probes: LazyLock<broadcast::Sender<u64>>,
     warning: Once,
 }
 
@@ -41,7 +41,7 @@ impl LoopGuard {
     pub fn new() -> Self {
         Self {
             queries: Mutex::default(),
-            probes: broadcast::Sender::new(256),
+            probes: LazyLock::new(|| broadcast::Sender::new(256)),
             warning: Once::new(),
         }
     }
@@ -61,15 +61,16 @@ impl LoopGuard {
         asked: &Question,
         question: &[u8],
         servers: &[SocketAddr],
+        from: &Source,
         transport: Transport,
     ) -> Vec<u8> {
         let ask = || async move {
             tokio::select! {
-                response = forward::ask(asked, question, servers, &Source::Board, transport) => {
+                response = forward::ask(asked, question, servers, from, transport) => {
                     let kept = if is_failure(&response) { FAILURE_TIME } else { Duration::ZERO };
                     (response, Instant::now() + kept)
                 }
-                Some(()) = self.probe(asked, servers) => (self.refuse(asked), Instant::now() + FAILURE_TIME),
+                Some(()) = self.probe(asked, servers, from) => (self.refuse(asked), Instant::now() + FAILURE_TIME),
             }
         };
         let outcome = self.outcome_of(asked, transport);
@@ -88,7 +89,7 @@ impl LoopGuard {
     }
 
     /// Sends a probe after the delay. Returns `Some` if the probe comes back.
-    async fn probe(&self, asked: &Question, servers: &[SocketAddr]) -> Option<()> {
+    async fn probe(&self, asked: &Question, servers: &[SocketAddr], from: &Source) -> Option<()> {
         sleep(if asked.is_internal() {
             INTERNAL_PROBE_DELAY
         } else {
@@ -107,7 +108,7 @@ impl LoopGuard {
         tokio::select! {
             biased;
             arrived = arrival => arrived,
-            _ = forward::ask(&probe, &bytes, servers, &Source::Board, Transport::Udp) => None,
+            _ = forward::ask(&probe, &bytes, servers, from, Transport::Udp) => None,
         }
     }
 
@@ -119,7 +120,7 @@ impl LoopGuard {
         self.warning.call_once(|| {
             tracing::warn!(
                 name = asked.name(),
-                "the upstream name server forwards a query back to the cluster: set dns_upstream to another server"
+                "the upstream name server forwards a query back to the cluster: give dns_upstream, or the name server app, a server outside your home"
             );
         });
         asked.server_failure()

@@ -1,6 +1,6 @@
 //! The name server for devices and the LAN. It answers the routes' names with its own address, and forwards all other queries.
 
-use crate::forward::Transport;
+use crate::forward::{Source, Transport};
 use crate::loop_guard::LoopGuard;
 use crate::message::Question;
 use crate::resolvers;
@@ -93,6 +93,8 @@ impl Server for Answers {
         };
         // A board may have this server as its own, by DHCP.
         servers.retain(|server| server.ip() != self.address);
-        self.guard.forward(asked, question, &servers, transport).await
+        self.guard
+            .forward(asked, question, &servers, &Source::Board, transport)
+            .await
     }
 }

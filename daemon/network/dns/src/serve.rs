@@ -23,8 +23,9 @@ use tokio::{
 };
 
 use crate::{
-    forward::{self, Source, Transport, framed},
+    forward::{Source, Transport, framed},
     lan,
+    loop_guard::LoopGuard,
     message::{LARGE, Parsed, Question, parse},
     resolvers::{ADDRESS, PORT},
     sockets::Sockets,
@@ -91,6 +92,8 @@ pub struct TaskServer {
     turns: [AtomicUsize; 2],
     forwarded: Semaphore,
     on_lan: Semaphore,
+    /// The task may be the board's name server, and have this server as its upstream.
+    guard: LoopGuard,
     /// Until then a name that is not found may be one of a network that the board has not received yet.
     settled: Instant,
 }
@@ -205,6 +208,7 @@ impl TaskServer {
             turns: Default::default(),
             forwarded: Semaphore::new(FORWARDED),
             on_lan: Semaphore::new(lan::AT_ONCE),
+            guard: LoopGuard::new(),
             settled: Instant::now() + NETWORK_MAP_LAG,
         }
     }
@@ -270,7 +274,9 @@ impl Server for TaskServer {
     fn answer_now(&self, asked: &Question, transport: Transport) -> Option<Vec<u8>> {
         self.with_newest_zone(|zone| match asked.is_for_stopped_container(zone) {
             true => None,
-            false => self.answer_by(zone, asked, transport),
+            false => self
+                .answer_by(zone, asked, transport)
+                .or_else(|| self.guard.answer_probe(asked)),
         })
     }
 
@@ -292,7 +298,7 @@ impl Server for TaskServer {
         }
         let (from, servers) =
             Source::servers(&resolvers, &self.namespace.path, &self.namespace.resolv_conf).await;
-        let forwarded = forward::ask(asked, question, &servers, &from, transport);
+        let forwarded = self.guard.forward(asked, question, &servers, &from, transport);
         match asked.lan_host().filter(|_| !is_closed) {
             Some(name) => Box::pin(lan::answer(asked, &name, &self.on_lan, forwarded)).await,
             None => forwarded.await,

@@ -93,7 +93,7 @@ impl Known {
     fn put(&mut self, name: String, addresses: Vec<IpAddr>, now: u64) -> bool {
         if let Some(entry) = self.0.get(&name) {
             let is_valid = entry.addresses.iter().any(|old| addresses.contains(old));
-            let interval = if is_valid { DAY } else { HOUR };
+            let interval = if is_valid { 7 * DAY } else { DAY };
             if now.abs_diff(entry.saved_at) < interval {
                 return false;
             }
@@ -122,10 +122,10 @@ mod tests {
         let (mut known, at) = (Known::default(), |last: u8| vec![IpAddr::from([192, 0, 2, last])]);
         for (last, now, is_written) in [
             (1, 0, true),
-            (2, 60, false),
-            (1, HOUR, false),
-            (2, HOUR, true),
-            (2, 2 * DAY, true),
+            (2, HOUR, false),
+            (1, DAY, false),
+            (2, DAY, true),
+            (2, 8 * DAY, true),
         ] {
             assert_eq!(
                 known.put("a".to_owned(), at(last), now),
@@ -134,10 +134,10 @@ mod tests {
             );
         }
         assert_eq!(known.get("a", 0), Some(at(2)));
-        assert_eq!(known.get("a", 2 * DAY + MAX_AGE), None);
+        assert_eq!(known.get("a", 8 * DAY + MAX_AGE), None);
         for number in 0..MAX_NAMES {
-            known.put(number.to_string(), at(1), 3 * DAY);
+            known.put(number.to_string(), at(1), 9 * DAY);
         }
-        assert_eq!((known.0.len(), known.get("a", 3 * DAY)), (MAX_NAMES, None));
+        assert_eq!((known.0.len(), known.get("a", 9 * DAY)), (MAX_NAMES, None));
     }
 }

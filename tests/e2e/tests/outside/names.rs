@@ -22,7 +22,7 @@ fn names_work_for_containers_routers_and_alerts() -> Result<()> {
     }
     let records = format!(
         "--local=/org/test/internal/ --host-record=www.example.org,{WEBSITE} --host-record=alerts.test,{FLOATING} \
-         --mx-host=blog.example.org,mail.example.org"
+         --host-record=blog.example.org,{WEBSITE} --mx-host=blog.lan,mail.example.org"
     );
     let provider = dnsmasq(lab, PROVIDER, &records)?;
     let resolver = format!(
@@ -86,20 +86,25 @@ fn containers(lab: &Lab) -> Result<()> {
     }
     docker(
         board,
-        "service update -d --label-add bramble.route=photos,blog.example.org,later photos",
+        "service update -d --label-add bramble.route=photos,blog.example.org,blog.lan,later photos",
     )?;
     for network in open {
-        for name in ["later.internal", "photos.local", "blog.example.org"] {
+        for name in ["later.internal", "photos.local", "blog.lan"] {
             let call = format!("exec in-{network} timeout 5 wget -qO- http://{name}/");
             lab.wait_for(&call, TIMEOUT, || {
                 contains(&docker(board, &call)?, "photos").map(Some)
             })?;
         }
     }
+    // No certificate proves that this public name is the owner's.
+    contains(
+        &docker(board, "exec in-own nslookup -type=a blog.example.org.")?,
+        WEBSITE,
+    )?;
     let closed = docker(board, "exec in-closed nslookup -type=a photos.internal.");
     ensure!(!format!("{closed:?}").contains(FLOATING), "{closed:?}");
     contains(
-        &docker(board, "exec in-own nslookup -type=mx blog.example.org.")?,
+        &docker(board, "exec in-own nslookup -type=mx blog.lan.")?,
         "mail.example.org",
     )
 }

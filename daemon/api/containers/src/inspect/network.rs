@@ -20,6 +20,7 @@ pub(super) fn mode(container: &LocalContainer) -> &str {
     match asked {
         Some("" | "default") => return "default",
         Some("bridge") => return "bridge",
+        Some("none") if task.is_in_bridge() => return "bridge",
         _ => {}
     }
     let first = networks().find_map(|network| place(task, network));
@@ -120,7 +121,7 @@ pub fn networks(container: &LocalContainer) -> Map<String, Value> {
     let mut all = Map::new();
     let task = &container.task;
     let mode = mode(container);
-    if matches!(mode, "host" | "none") {
+    if matches!(mode, "host" | "none") && !task.is_disconnected() {
         all.insert(mode.to_owned(), endpoint(container, mode, "", 0, ""));
     }
     if task.is_in_bridge() {

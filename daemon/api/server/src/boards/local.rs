@@ -31,6 +31,7 @@ impl Board for LocalBoard {
         Ok(BoardContainer {
             state: container.state,
             edition: standalone.map_or(0, |standalone| standalone.edition),
+            refused_limits: container.refused_limits,
             mounts: container.mounts,
         })
     }

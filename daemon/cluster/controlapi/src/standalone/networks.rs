@@ -6,6 +6,8 @@ use model::errdefs::Error;
 use model::{BRIDGE, Network, NetworkAttachmentConfig, ServiceId, ServiceSpec, Standalone, Timestamp};
 use state::{Transaction, View, size};
 
+const HOST_CONFLICT: &str = "container cannot be disconnected from host network or connected to host network";
+
 /// Standalone containers may only be in networks that were made for that (`--attachable`).
 pub(crate) fn attachable(view: &View, spec: &ServiceSpec) -> Result<(), Error> {
     for config in spec.networks().iter().filter(|config| !config.is_local()) {
@@ -28,15 +30,13 @@ pub(crate) fn attachable(view: &View, spec: &ServiceSpec) -> Result<(), Error> {
 pub fn connect(
     view: &View,
     id: &ServiceId,
-    config: NetworkAttachmentConfig,
+    mut config: NetworkAttachmentConfig,
     now: Timestamp,
 ) -> Result<Transaction, Error> {
     let (mut service, mut standalone) = find(view, id)?;
     let host = |config: &NetworkAttachmentConfig| config.target() == "host";
     if host(&config) || service.spec.networks().iter().any(host) {
-        return Err(Error::Forbidden(
-            "container cannot be disconnected from host network or connected to host network".to_owned(),
-        ));
+        return Err(Error::Forbidden(HOST_CONFLICT.to_owned()));
     }
     let mut own = service.spec.networks().iter();
     if own.any(|own| own.container().is_some()) {
@@ -52,6 +52,10 @@ pub fn connect(
             "container cannot be connected to multiple networks with one of the networks in private (none) mode"
                 .to_owned(),
         ));
+    }
+    if config.target() == "none" {
+        // `resolve` takes an attachment without an endpoint for a service's.
+        config.endpoint.get_or_insert_default();
     }
     let mut one = ServiceSpec::default();
     one.task_template.networks = Some(vec![config]);
@@ -107,7 +111,7 @@ pub fn reconnect(
 /// One network less.
 ///
 /// # Errors
-/// [`Error`] if it is not in that network, or runs in `bridge` alone.
+/// [`Error`] if it is not in that network, if the network is `host`, or if it runs in `none` or in `bridge` alone.
 pub fn disconnect(
     view: &View,
     id: &ServiceId,
@@ -133,6 +137,15 @@ pub fn disconnect(
             "container {} is not connected to {noun} {}",
             service.spec.name,
             network_name(view, network)
+        )));
+    }
+    if network == "host" {
+        return Err(Error::Forbidden(HOST_CONFLICT.to_owned()));
+    }
+    if network == "none" && !is_stopped {
+        return Err(Error::Forbidden(format!(
+            "container {} runs with no network: stop it first",
+            service.spec.name
         )));
     }
     leave(all, &mut standalone, network);

@@ -128,8 +128,10 @@ impl Local {
         let this = self.clone();
         let read = run_blocking(move || {
             let described = |(record, process): (Record, Option<Process>)| {
-                // A removal deletes the container's folder before its record.
-                let task = container_files::load_task(&this.engine.folder(&record.id))?;
+                let task = container_files::listed_task(
+                    &this.engine.folder(&record.id),
+                    &record.labels[TASK_LABEL],
+                )?;
                 Some(this.describe(&record, task, process))
             };
             records
@@ -247,6 +249,8 @@ impl Local {
             oom_killed: ended
                 .as_ref()
                 .map_or_else(|| crate::oom::is_noted(&run), |ended| ended.out_of_memory),
+            refused_limits: standalone
+                .and_then(|standalone| container_files::load_refused_limits(&run, standalone.edition)),
             restarts: restart.restarts,
             started: of_end(|ended| ended.started).or_else(|| container_files::load_start(&run)),
             finished: of_end(|ended| ended.finished).or(exited),

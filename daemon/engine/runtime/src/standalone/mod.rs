@@ -12,6 +12,7 @@ pub(crate) use process::Process;
 pub(crate) use restart_policy::{RestartState, will_restart};
 
 use crate::container::{Container, networks, result};
+use crate::container_files;
 use crate::engine::Engine;
 use crate::holds;
 use assigned_task::AssignedTask;
@@ -136,11 +137,22 @@ impl Controller for StandaloneController {
         let runs = container.process().await?.is_some();
         // Limits apply before the change is confirmed, but a limit that the kernel refuses must not block a disconnect.
         let limits = |task: &Task| (task.spec.resources.clone(), task.host_config().cloned());
-        let limited = if runs && limits(&before) != limits(task) {
-            container.update_limits().await
-        } else {
-            Ok(())
-        };
+        if runs
+            && limits(&before) != limits(task)
+            && let Err(error) = container.update_limits().await
+        {
+            if error.is_temporary() {
+                return Err(error);
+            }
+            tracing::warn!(container = container.id(), %error, "applying new limits failed");
+            let (run, cause) = (self.engine.run_folder(container.id()), error.to_string());
+            let edition = task
+                .origin
+                .standalone
+                .as_ref()
+                .map_or(0, |standalone| standalone.edition);
+            run_blocking(move || container_files::save_refused_limits(&run, edition, &cause)).await?;
+        }
         if runs {
             container.attach().await?;
             container.keep_addresses().await?;
@@ -152,7 +164,6 @@ impl Controller for StandaloneController {
         if runs {
             container.defer_end().await?;
         }
-        limited?;
         self.task.lock().confirm(&process.task);
         Ok(())
     }

@@ -1,7 +1,10 @@
 //! Queries that the upstream server sends back.
 
 use super::*;
-use crate::{forward::Transport, loop_guard::LoopGuard};
+use crate::{
+    forward::{Source, Transport},
+    loop_guard::LoopGuard,
+};
 use futures::future::join;
 use tokio::net::UdpSocket;
 
@@ -11,7 +14,7 @@ async fn a_query_that_comes_back_is_denied_and_not_forwarded_again() {
     let servers = [router.local_addr().unwrap()];
     let forward = async |bytes: Vec<u8>| {
         let response = guard
-            .forward(&asked(&bytes), &bytes, &servers, Transport::Udp)
+            .forward(&asked(&bytes), &bytes, &servers, &Source::Board, Transport::Udp)
             .await;
         // The ID and the spelling of the name are each client's own.
         assert_eq!((&response[..2], &response[12..]), (&bytes[..2], &bytes[12..]));

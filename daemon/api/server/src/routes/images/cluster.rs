@@ -237,6 +237,10 @@ fn objection(node: &Node, error: &Error) -> Result<(), Error> {
             "{text} on {}",
             node.description.hostname
         ))),
+        Error::Internal(text) if node.is_trusted() => Err(Error::Internal(format!(
+            "removing the image on {} failed: {text}",
+            node.description.hostname
+        ))),
         // The board lacks the image, or does not answer.
         _ => Ok(()),
     }

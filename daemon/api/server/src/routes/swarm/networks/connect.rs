@@ -78,18 +78,7 @@ pub(super) async fn disconnect(
         return Ok(StatusCode::OK);
     }
     let network = match network.as_str() {
-        "host" => {
-            let text = "container cannot be disconnected from host network or connected to host network";
-            return Err(Error::Forbidden(text.to_owned()).into());
-        }
-        "none" => {
-            return Err(Error::Forbidden(format!(
-                "container {} was created with no network: recreate it with another network mode",
-                container.task.name()
-            ))
-            .into());
-        }
-        "bridge" => network.as_str().into(),
+        name if PREDEFINED.contains(&name) => name.into(),
         name if container.standalone.lost_networks.iter().any(|lost| lost == name) => name.into(),
         _ => find(state.backend.view().await?.networks(), &network)?.id,
     };
