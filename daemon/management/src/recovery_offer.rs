@@ -108,6 +108,12 @@ impl AppStatus {
         if lines.is_empty() {
             return lines;
         }
+        let shrunk = self
+            .titled_volumes()
+            .filter(|(title, volume)| volume.is_lost && self.shrunk_volumes.contains(title));
+        lines.extend(shrunk.map(|(title, _)| {
+format!("{title} had lost much of its files, so this backup may lack them. An earlier backup is held: see bramble backup ls.")
+}));
         let kept = self.volumes.iter().filter(|volume| !volume.is_lost);
         let kept: Vec<String> = kept.map(|volume| volume.name.clone()).collect();
         if !kept.is_empty() {
@@ -202,5 +208,26 @@ mod tests {
             "The second place has a newer backup, of 2."
         );
         assert!(told(status(Some(2), Some(1), &[BackupPlace::First])).contains("plug its disk from home-1"));
+    }
+
+    #[test]
+    fn continuing_after_a_loss_of_files_warns() {
+        let offer = RecoveryOffer {
+            place: BackupPlace::First,
+            backups: vec![("db".to_owned(), VolumeBackup::default())],
+        };
+        for is_lost in [true, false] {
+            let status = AppStatus {
+                volumes: vec![AppVolume {
+                    name: "db".to_owned(),
+                    is_lost,
+                    ..AppVolume::default()
+                }],
+                shrunk_volumes: vec!["db".to_owned()],
+                ..AppStatus::default()
+            };
+            let loss = status.recovery_loss(&offer, &|_| String::new()).concat();
+            assert_eq!(loss.contains("had lost much"), is_lost);
+        }
     }
 }

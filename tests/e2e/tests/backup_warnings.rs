@@ -72,6 +72,8 @@ fn page_marks_and_dismisses(lab: &Lab, board: &Board) -> Result<()> {
     let browser = &mut page::open(lab, board)?;
     page::go(browser, "/apps")?;
     browser.sees("Has lost files")?;
+    page::go(browser, "/backups/volume/photos")?;
+    browser.sees("had lost much of its files before this backup")?;
     page::go(browser, "/backups")?;
     browser.sees("See the backup")?;
     browser.click("main details:has([value=dismiss-loss]) > summary")?;

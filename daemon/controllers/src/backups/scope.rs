@@ -8,6 +8,7 @@ use model::Exclusions;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use tokio::sync::{Mutex, MutexGuard};
 use volumes::{FolderView, KEPT_IN_PLACE, Volumes, note_exclusions};
 
 /// The board's volumes and included folders, each with the folder that has its `_data`. Blocks.
@@ -23,12 +24,30 @@ pub(super) fn candidates(volumes: &Volumes, scope: &BackupScope) -> Vec<(String,
     all
 }
 
+/// Held until a group's folders are unmounted, as the next backup mounts them at the same places.
+static MOUNTING: Mutex<()> = Mutex::const_new(());
+
+/// Drops mounts on a blocking thread, and then lets the next group mount.
+fn unmount_in_background(views: impl Send + 'static, turn: MutexGuard<'static, ()>) {
+    if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+        runtime.spawn_blocking(move || drop((views, turn)));
+    }
+}
+
 /// A group that is ready to be read, for as long as this value lives.
-#[derive(Default)]
 pub(super) struct Prepared {
     views: Vec<FolderView>,
+    turn: Option<MutexGuard<'static, ()>>,
     excluded: BTreeMap<String, Exclusions>,
     refusals: Vec<(String, String)>,
+}
+
+impl Drop for Prepared {
+    fn drop(&mut self) {
+        if let Some(turn) = self.turn.take() {
+            unmount_in_background(std::mem::take(&mut self.views), turn);
+        }
+    }
 }
 
 impl Prepared {
@@ -45,8 +64,18 @@ impl Prepared {
                 .iter()
                 .map(|member| (member.name.clone(), member.folder.clone())),
         );
+        let has_folders = members.iter().any(|(name, _)| scope.folders.contains(name));
+        let turn = match has_folders {
+            true => Some(MOUNTING.lock().await),
+            false => None,
+        };
         let preparing = run_blocking(move || {
-            let mut prepared = Self::default();
+            let mut prepared = Self {
+                views: Vec::new(),
+                turn,
+                excluded: BTreeMap::new(),
+                refusals: Vec::new(),
+            };
             for (name, folder) in members {
                 prepared.add(&volumes, &scope, name, &folder);
             }
@@ -83,5 +112,28 @@ impl Prepared {
     /// The paths that the job leaves out of a member's folder.
     pub fn excluded(&self, name: &str) -> Exclusions {
         self.excluded.get(name).cloned().unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::mpsc::{SyncSender, sync_channel};
+    use std::thread::{ThreadId, current};
+
+    struct View(SyncSender<ThreadId>);
+
+    impl Drop for View {
+        fn drop(&mut self) {
+            self.0.send(current().id()).unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn folders_are_unmounted_on_another_thread_before_the_next_mount() {
+        let (sender, unmounted) = sync_channel(1);
+        unmount_in_background(View(sender), MOUNTING.lock().await);
+        let _next = MOUNTING.lock().await;
+        assert_ne!(unmounted.try_recv().unwrap(), current().id());
     }
 }

@@ -51,6 +51,11 @@ pub(super) fn carry_over(live: &Path, staged: &Path, excluded: &Exclusions, skip
             if !excluded.reaches_into(&path) || skipped.iter().any(|name| path == Path::new(name)) {
                 continue;
             }
+            if excluded.excludes(&path) && !excluded.excludes(&folder) {
+                // A backup from before the exclusion has older files here, which must not mix with today's.
+                mirror_folders(live, staged, &folder)?;
+                remove_entry(&staged.join(&path))?;
+            }
             if entry.file_type()?.is_dir() {
                 folders.push(path);
             } else if excluded.excludes(&path) {
@@ -65,6 +70,14 @@ pub(super) fn carry_over(live: &Path, staged: &Path, excluded: &Exclusions, skip
         }
     }
     Ok(nix::unistd::syncfs(File::open(staged)?)?)
+}
+
+fn remove_entry(path: &Path) -> Result<()> {
+    match path.symlink_metadata() {
+        Ok(facts) if facts.is_dir() => atomicfile::remove_folder(path),
+        Ok(_) => fs::remove_file(path),
+        Err(error) => super::pinned::ignore_missing(error),
+    }
 }
 
 /// Creates the folders of a path that `staged` lacks. Follows no link of the backup.

@@ -6,9 +6,10 @@
 //! After a power cut, those names tell how far the swap has come. The restore's journal keeps containers away meanwhile.
 
 use super::excluded::copy_access;
+use super::pinned::Pinned;
 use super::{folder_names, sync};
 use std::fs;
-use std::io::{Error, Result};
+use std::io::Result;
 use std::path::Path;
 
 /// The name of the folder in which restores of a board's folder stage their files.
@@ -30,12 +31,8 @@ pub(super) fn swap(sealed: &Path, folder: &Path) -> Result<()> {
     if !restored.try_exists()? {
         return Ok(());
     }
-    if folder.canonicalize()? != folder {
-        return Err(Error::other(format!(
-            "{} leads to another folder now: remove the link, and put the folder back",
-            folder.display()
-        )));
-    }
+    let pinned = Pinned::open(folder)?;
+    let folder: &Path = &pinned;
     if !left.try_exists()? {
         fs::create_dir_all(&leaving)?;
         sync(sealed)?;
@@ -71,6 +68,7 @@ mod tests {
     use crate::{Volumes, note_exclusions};
     use model::{Exclusions, OperationId};
     use std::collections::BTreeSet;
+    use std::os::unix::fs::PermissionsExt as _;
 
     fn fill(folder: &Path, files: &str) {
         for file in files.split(' ').map(|file| folder.join(file)) {
@@ -149,5 +147,54 @@ mod tests {
             assert!(live.join("ann/cache/1").exists());
             assert_eq!(names(dir.path()), "photos state");
         }
+    }
+
+    #[test]
+    fn a_replaced_staging_home_redirects_nothing() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name);
+        let volumes = Volumes::open(&path("state"), Default::default());
+        let (id, name) = (
+            OperationId::from("a".repeat(25)),
+            path("photos").display().to_string(),
+        );
+        fill(dir.path(), "photos/1 other/.discarded-1/1");
+        let area = volumes.staging_area(Some(&id), &name, true).unwrap();
+        fs::rename(path(STAGING_HOME), path("moved")).unwrap();
+        std::os::unix::fs::symlink("other", path(STAGING_HOME)).unwrap();
+        area.create().unwrap();
+        fill(&area.files(), "_data/saved");
+        area.empty_trash();
+        volumes.empty_trash_beside(&name);
+        assert!(volumes.staging_area(Some(&id), &name, true).is_err());
+        assert_eq!(names(&path("other")), ".discarded-1");
+
+        fs::remove_file(path(STAGING_HOME)).unwrap();
+        fs::create_dir(path(STAGING_HOME)).unwrap();
+        fs::set_permissions(path(STAGING_HOME), fs::Permissions::from_mode(0o777)).unwrap();
+        assert!(volumes.staging_area(Some(&id), &name, true).is_err());
+    }
+
+    #[test]
+    fn a_backup_from_before_an_exclusion_keeps_todays_excluded_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name);
+        let volumes = Volumes::open(&path("state"), Default::default());
+        let (id, name) = (
+            OperationId::from("a".repeat(25)),
+            path("photos").display().to_string(),
+        );
+        fill(&path("photos"), "newer cache/today");
+        volumes
+            .note_folder_exclusions(&name, &Exclusions::from_iter(["cache", "gone"]))
+            .unwrap();
+        let area = volumes.staging_area(Some(&id), &name, true).unwrap();
+        area.create().unwrap();
+        fill(&area.files(), "_data/cache/old _data/gone/old");
+        volumes.hold_for_restore(&id, &[name]).unwrap();
+        volumes.seal_restore(&id, &[area], "").unwrap();
+        volumes.settle(&id, true).unwrap();
+        assert_eq!(names(&path("photos")), "cache gone");
+        assert_eq!(names(&path("photos/cache")), "today");
     }
 }

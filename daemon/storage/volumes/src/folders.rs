@@ -3,17 +3,19 @@
 //! ```text
 //!  STATE/folders/KEY.json    where the folder was at its last backup or restore
 //!                KEY/_data   the folder, mounted read-only during a backup, so that its snapshot looks like a volume's
+//!  STATE/folder-exclusions/KEY/   the patterns that its last backup left out
 //! ```
 
 use super::folder_swap::{KEPT_IN_PLACE, STAGING_HOME};
+use super::pinned::Pinned;
 use super::staging::key;
-use super::{Volumes, device, folder_names};
+use super::{Volumes, device, folder_names, note_exclusions};
 use fsutil::mounts::Mounts;
 use model::{Exclusions, Labels};
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io::{Error, ErrorKind, Result};
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 const FOLDER: &str = "folders";
@@ -41,6 +43,19 @@ impl SavedFolder {
                 self.mount_point.display()
             ))),
         }
+    }
+
+    /// Creates a folder in the staging home, which keeps the home from being removed as empty.
+    pub fn create_area(&self, name: &str) -> Result<Pinned> {
+        let create = |folder: &Path| match fs::DirBuilder::new().mode(0o700).create(folder) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+            created => created,
+        };
+        let parent = Pinned::open(self.home.parent().unwrap_or(&self.path))?;
+        create(&parent.join(STAGING_HOME))?;
+        let area = Pinned::open_private(&self.home)?.entry(name);
+        create(&area)?;
+        Ok(area)
     }
 
     fn has_files(&self) -> Result<bool> {
@@ -73,7 +88,7 @@ impl SavedFolder {
     }
 }
 
-/// A folder that is mounted for a backup, until this value is dropped.
+/// A folder that is mounted for a backup, until this value is dropped. Dropping blocks.
 pub struct FolderView(PathBuf);
 
 impl FolderView {
@@ -138,6 +153,7 @@ impl Volumes {
         self.check_not_held(name).map_err(Error::other)?;
         let folder = self.locate_folder(name, false)?;
         folder.check_no_repository(excluded)?;
+        self.note_folder_exclusions(name, excluded)?;
         let data = view.0.join("_data");
         fs::create_dir_all(&data)?;
         let options = Labels::from([
@@ -148,6 +164,19 @@ impl Volumes {
             .and_then(|device| device.mount(&data))
             .map_err(Error::other)?;
         Ok(view)
+    }
+
+    /// The place of the patterns that a folder's last backup left out.
+    pub(super) fn folder_exclusions(&self, name: &str) -> PathBuf {
+        self.shared.state.join("folder-exclusions").join(key(name))
+    }
+
+    pub(super) fn note_folder_exclusions(&self, name: &str, excluded: &Exclusions) -> Result<()> {
+        let place = self.folder_exclusions(name);
+        if !excluded.is_empty() {
+            fs::create_dir_all(&place)?;
+        }
+        note_exclusions(&place, excluded)
     }
 
     /// The folder that a restore of this name goes into; none for an ordinary volume. A volume with `device` counts only if this board has

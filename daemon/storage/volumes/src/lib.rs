@@ -44,6 +44,7 @@ mod metadata;
 mod mount;
 pub mod move_decisions;
 mod moved;
+mod pinned;
 mod places;
 mod put_back;
 mod remove;

@@ -6,13 +6,13 @@
 //! One journal holds all of the operation's volumes. The sealed files survive a power cut, as the store relies on them. With one volume,
 //! the journal and the folder are those of protocol 3, which a board on trial may return to.
 
+use super::pinned::{Pinned, ignore_missing};
 use super::restore::broken;
 use super::staging::{StagingArea, inode, key, throw_away};
 use super::{Journal, Side, VolumeError, Volumes, folder_swap};
 use fsutil::data_disks;
 use fsutil::mounts::is_in_container;
 use model::OperationId;
-use std::path::{Path, PathBuf};
 
 impl Journal {
     /// `inodes`: those of all volumes' sealed files, or none.
@@ -45,16 +45,21 @@ impl Journal {
 
 impl Volumes {
     /// The folder with a volume's sealed files, on whichever disk. After the swap it has the old files.
-    fn sealed_folder(&self, id: &OperationId, journal: &Journal, name: &str) -> PathBuf {
+    fn sealed_folder(&self, id: &OperationId, journal: &Journal, name: &str) -> std::io::Result<Pinned> {
         let folder = journal.sealed_name(id, name);
         if let Some(target) = self.saved_folder(name) {
-            return target.home.join(folder);
+            return Ok(Pinned::open_private(&target.home)?.entry(&folder));
         }
         let found = self
             .homes()
             .map(|home| home.join(&folder))
             .find(|folder| folder.exists());
-        found.unwrap_or_else(|| self.entry(&folder))
+        Ok(Pinned::own(found.unwrap_or_else(|| self.entry(&folder))))
+    }
+
+    fn sealed_inode(&self, id: &OperationId, journal: &Journal, name: &str) -> Option<u64> {
+        let folder = self.sealed_folder(id, journal, name).ok()?;
+        inode(&folder)
     }
 
     /// The receipt that [`Self::seal_restore`] was given, while all of the operation's files wait for [`Self::settle`].
@@ -63,8 +68,7 @@ impl Volumes {
         let Side::Restoring { receipt, .. } = &journal.side else {
             return None;
         };
-        let waits =
-            |(name, staged): (&str, u64)| inode(&self.sealed_folder(id, &journal, name)) == Some(staged);
+        let waits = |(name, staged): (&str, u64)| self.sealed_inode(id, &journal, name) == Some(staged);
         receipt
             .clone()
             .filter(|_| journal.sealed().into_iter().all(waits))
@@ -154,23 +158,29 @@ impl Volumes {
         journal: &Journal,
         committed: bool,
     ) -> Result<(), VolumeError> {
-        let waits = |name: &str, staged: u64| inode(&self.sealed_folder(id, journal, name)) == Some(staged);
+        let waits = |name: &str, staged: u64| self.sealed_inode(id, journal, name) == Some(staged);
         let is_swapped =
             |name: &str, staged: u64| !waits(name, staged) && inode(&self.folder(name)) == Some(staged);
         // A board that has begun to swap has seen the commit, even if its leader has forgotten the operation since.
         let sealed = journal.sealed();
-        let has_begun = |name: &str| folder_swap::has_begun(&self.sealed_folder(id, journal, name));
+        let has_begun = |name: &str| {
+            self.sealed_folder(id, journal, name)
+                .is_ok_and(|folder| folder_swap::has_begun(&folder))
+        };
         let committed = committed
             || sealed
                 .iter()
                 .any(|(name, staged)| is_swapped(name, *staged) || has_begun(name));
         for (name, staged) in sealed.into_iter().filter(|_| committed) {
             if name.starts_with('/') || self.saved_folder(name).is_some() {
-                self.swap_folder(&self.sealed_folder(id, journal, name), name)
+                self.swap_folder(id, journal, name)
                     .map_err(|error| broken(name, &error))?;
             } else if waits(name, staged) {
                 let _lock = self.shared.lock.lock();
-                self.swap_in(&self.sealed_folder(id, journal, name), name)?;
+                let folder = self
+                    .sealed_folder(id, journal, name)
+                    .map_err(|error| broken(name, &error))?;
+                self.swap_in(&folder, name)?;
             } else if !is_swapped(name, staged) {
                 self.check_no_disk_is_missing(name)?;
                 tracing::warn!(
@@ -182,12 +192,14 @@ impl Volumes {
         self.discard_sealed(id, journal)
     }
 
-    fn swap_folder(&self, sealed: &Path, name: &str) -> std::io::Result<()> {
+    fn swap_folder(&self, id: &OperationId, journal: &Journal, name: &str) -> std::io::Result<()> {
         let target = self
             .saved_folder(name)
             .ok_or_else(|| std::io::Error::other("the record of the folder can't be read"))?;
         target.check_mounted()?;
-        folder_swap::swap(sealed, &target.path)
+        // The home is removed after a finished swap.
+        self.sealed_folder(id, journal, name)
+            .map_or_else(ignore_missing, |sealed| folder_swap::swap(&sealed, &target.path))
     }
 
     fn check_no_disk_is_missing(&self, name: &str) -> Result<(), VolumeError> {
@@ -202,7 +214,10 @@ impl Volumes {
 
     fn discard_sealed(&self, id: &OperationId, journal: &Journal) -> Result<(), VolumeError> {
         let discard = |name: &String| {
-            throw_away(&self.sealed_folder(id, journal, name)).map_err(|error| broken(name, &error))
+            // A home that is gone or replaced has no files of this restore.
+            self.sealed_folder(id, journal, name)
+                .map_or(Ok(()), |folder| throw_away(&folder))
+                .map_err(|error| broken(name, &error))
         };
         journal.volumes.iter().try_for_each(discard)
     }

@@ -11,15 +11,16 @@
 
 use super::folder_swap::{KEPT_IN_PLACE, STAGING_HOME};
 use super::folders::SavedFolder;
+use super::pinned::Pinned;
 use super::remove::{UNFINISHED, discard};
 use super::restore::broken;
-use super::{VolumeError, Volumes, anonymous_id, excluded, folder_names, sync};
+use super::{VolumeError, Volumes, anonymous_id, device, excluded, folder_names, sync};
 use exec::UNFINISHED_RESTORE;
-use model::{OperationId, is_id};
+use model::{Exclusions, OperationId, is_id};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::{ErrorKind, Result as IoResult};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 const STAGED: &str = ".staged-";
@@ -38,7 +39,9 @@ pub struct StagingArea {
     pub(super) replace: bool,
     /// The folder of the board that gets the files, instead of a volume.
     pub(super) target: Option<SavedFolder>,
-    folder: PathBuf,
+    /// The folder with the patterns that the last backup left out.
+    last_exclusions: PathBuf,
+    folder: Pinned,
 }
 
 /// Tells a repeated step that a replicated volume has its files already.
@@ -62,14 +65,19 @@ impl StagingArea {
             .is_some_and(|target| target.home.starts_with(&target.path))
     }
 
-    /// Adds today's files at the paths that the backup has left out.
+    /// Adds today's files at the paths that the restored backup or the last backup has left out.
     pub(super) fn keep_excluded(&self) -> IoResult<()> {
         let staged = self.files().join("_data");
         let has_data = staged.symlink_metadata().is_ok_and(|facts| facts.is_dir());
         let Some(live) = self.live_data().filter(|_| has_data) else {
             return Ok(());
         };
-        let patterns = excluded::read(&self.files())?;
+        let restored = excluded::read(&self.files())?;
+        // A damaged volume must not prevent its own restore.
+        let last = excluded::read(&self.last_exclusions).unwrap_or_default();
+        let patterns: Exclusions = restored.patterns().chain(last.patterns()).collect();
+        // The kept files are still unsaved at the next restore.
+        excluded::note_exclusions(&self.files(), &patterns)?;
         let Some(target) = &self.target else {
             return excluded::carry_over(&live, &staged, &patterns, &[]);
         };
@@ -92,14 +100,6 @@ impl StagingArea {
     /// # Errors
     /// [`VolumeError::Failed`]
     pub fn create(&self) -> Result<(), VolumeError> {
-        if let Some(target) = &self.target
-            && !target.home.symlink_metadata().is_ok_and(|facts| facts.is_dir())
-        {
-            let made = target
-                .check_mounted()
-                .and_then(|()| std::fs::DirBuilder::new().mode(0o700).create(&target.home));
-            made.map_err(|error| broken(&self.name, &error))?;
-        }
         // Not the folders above: a disk may just have been unmounted.
         let create = |folder: &PathBuf| match std::fs::create_dir(folder) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
@@ -109,7 +109,7 @@ impl StagingArea {
             true => Ok(()),
             false => atomicfile::remove_folder(&self.scratch()),
         };
-        let folders = [self.folder.clone(), self.files(), self.scratch()];
+        let folders = [self.folder.to_path_buf(), self.files(), self.scratch()];
         let created = stale.and_then(|()| folders.iter().try_for_each(create));
         created.map_err(|error| broken(&self.name, &error))
     }
@@ -130,7 +130,10 @@ impl StagingArea {
 
     /// Deletes what was discarded on the area's file system. Until then that takes room, and has hard links to the volume's files.
     pub fn empty_trash(&self) {
-        self.folder.parent().into_iter().for_each(empty_trash);
+        match &self.target {
+            Some(target) => empty_folder_trash(&target.home),
+            None => self.folder.parent().into_iter().for_each(empty_trash),
+        }
     }
 
     /// Moves the files into the folder of volumes, where they can take a volume's place.
@@ -164,26 +167,41 @@ pub(super) fn throw_away(folder: &Path) -> IoResult<()> {
     let name = format!("{DISCARDED}{}", anonymous_id(&folder.to_string_lossy(), &now));
     match std::fs::rename(folder, folder.with_file_name(name)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        Err(error) if error.kind() == ErrorKind::StorageFull => discard(folder),
+        Err(error) if error.kind() == ErrorKind::StorageFull => delete(folder),
         renamed => renamed,
     }
+}
+
+fn delete(folder: &Path) -> IoResult<()> {
+    // The table of mounts knows a pinned folder only by its real path.
+    if folder.starts_with("/proc")
+        && let Ok(real) = folder.canonicalize()
+    {
+        device::check_free(&real)?;
+    }
+    discard(folder)
 }
 
 /// Several threads may do this at once: each returns when the files are gone.
 fn empty_trash(home: &Path) {
     for name in folder_names(home).filter(|name| name.starts_with(DISCARDED)) {
-        if let Err(error) = discard(&home.join(&name)) {
+        if let Err(error) = delete(&home.join(&name)) {
             tracing::warn!(%error, folder = %home.join(name).display(), "deleting the leftovers of a restore failed, retrying");
         }
     }
-    if home.ends_with(STAGING_HOME) {
+}
+
+/// The same in the staging home of a board's folder.
+fn empty_folder_trash(home: &Path) {
+    if let (Ok(pinned), Some(Ok(parent))) = (Pinned::open(home), home.parent().map(Pinned::open)) {
+        empty_trash(&pinned);
         // It stays while another restore has files in it.
-        let _ = std::fs::remove_dir(home);
+        let _ = std::fs::remove_dir(parent.join(STAGING_HOME));
     }
 }
 
 impl Volumes {
-    /// Finds the staging area of a volume, without creating it. An operation's area survives a restart, so that its restore resumes. The
+    /// Finds the staging area of a volume, or pins that of a folder. An operation's area survives a restart, so that its restore resumes. The
     /// volume's other areas are discarded, so the caller must be the board's only restore at work.
     ///
     /// # Errors
@@ -226,10 +244,11 @@ impl Volumes {
         };
         let folder = home.join(own);
         // Their hard links would keep the volume's files from being shared.
-        let others = areas(homes).filter(|(_, other, area)| *other == key && *area != folder);
+        let others = areas(homes.into_iter().map(Pinned::own).collect())
+            .filter(|(_, other, area)| *other == key && area.to_path_buf() != folder);
         let mut stale = others
             .map(|(.., area)| area)
-            .chain(operation.is_none().then(|| folder.clone()));
+            .chain(operation.is_none().then(|| Pinned::own(folder.clone())));
         stale
             .try_for_each(|area| throw_away(&area))
             .map_err(|error| broken(name, &error))?;
@@ -239,7 +258,8 @@ impl Volumes {
             is_replicated,
             replace,
             target: None,
-            folder,
+            last_exclusions: self.folder(name),
+            folder: Pinned::own(folder),
         })
     }
 
@@ -258,7 +278,10 @@ impl Volumes {
             live: None,
             is_replicated: false,
             replace: true,
-            folder: target.home.join(format!("{STAGED}{id}-{}", key(name))),
+            last_exclusions: self.folder_exclusions(name),
+            folder: target
+                .create_area(&format!("{STAGED}{id}-{}", key(name)))
+                .map_err(|error| broken(name, &error))?,
             target: Some(target),
         })
     }
@@ -305,14 +328,25 @@ impl Volumes {
     }
 
     /// The folders that may have staging areas.
-    fn staging_homes(&self) -> Vec<PathBuf> {
+    fn staging_homes(&self) -> Vec<Pinned> {
+        let of_folders = self
+            .folder_homes()
+            .into_iter()
+            .filter_map(|home| Pinned::open(&home).ok());
+        self.volume_homes()
+            .into_iter()
+            .map(Pinned::own)
+            .chain(of_folders)
+            .collect()
+    }
+
+    fn volume_homes(&self) -> Vec<PathBuf> {
         let mounted = self
             .replicated_names()
             .into_iter()
             .filter(|name| self.is_open(name));
         self.homes()
             .chain(mounted.map(|name| self.folder(&name)))
-            .chain(self.folder_homes())
             .collect()
     }
 
@@ -335,13 +369,16 @@ impl Volumes {
 
     /// Deletes all that restores have discarded. It takes as long as there are files.
     pub fn empty_trash(&self) {
-        self.staging_homes().iter().for_each(|home| empty_trash(home));
+        self.volume_homes().iter().for_each(|home| empty_trash(home));
+        self.folder_homes()
+            .iter()
+            .for_each(|home| empty_folder_trash(home));
     }
 
     /// The same on the file system of one volume. A backup would take the hard links from there for the volume's own.
     pub fn empty_trash_beside(&self, name: &str) {
         if let Some(folder) = self.saved_folder(name) {
-            return empty_trash(&folder.home);
+            return empty_folder_trash(&folder.home);
         }
         empty_trash(&match self.is_replicated(name) {
             true => self.folder(name),
@@ -358,11 +395,11 @@ fn needs_journal(name: &str) -> VolumeError {
 }
 
 /// The staging areas of operations in some folders, each after its operation and its volume's key.
-fn areas(homes: Vec<PathBuf>) -> impl Iterator<Item = (OperationId, String, PathBuf)> {
+fn areas(homes: Vec<Pinned>) -> impl Iterator<Item = (OperationId, String, Pinned)> {
     homes.into_iter().flat_map(|home| {
         let area = |name: String| {
             let (operation, key) = parse(&name)?;
-            Some((OperationId::from(operation), key.to_owned(), home.join(&name)))
+            Some((OperationId::from(operation), key.to_owned(), home.entry(&name)))
         };
         Vec::from_iter(folder_names(&home).filter_map(area))
     })

@@ -59,12 +59,15 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         }
         "run" => return Box::pin(back_up(context, client, form)).await,
         "check" => OperationSpec::CheckBackups,
-        "restore-app" | "restore-app-in-part" => {
+        "restore-app" | "restore-app-after-loss" | "restore-app-in-part" => {
             let (place, id) = super::files::chosen_snapshot(form.required("snapshot")?);
             let planned = restore_app::plan(client, form.required("app")?, Some(id), place);
             let planned = Box::pin(planned).await.map_err(of_workflow)?;
             if planned.is_partial && form.act() == "restore-app" {
                 return Ok(Reply::Shown(html::app_data::question(&planned.notices)));
+            }
+            if planned.is_after_loss && form.act() == "restore-app" {
+                return Ok(Reply::Shown(html::app_data::loss_question(&planned.notices)));
             }
             OperationSpec::RestoreApp(planned.spec)
         }

@@ -80,6 +80,16 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
     }
 }
 
+/// The question if the chosen backup is from after a loss of files.
+pub(crate) fn loss_question(notices: &[String]) -> Markup {
+    html! {
+        div.fields data-plan {
+            @for notice in notices { p.note { (notice) } }
+            button.danger name="act" value="restore-app-after-loss" { "Restore this backup anyway" }
+        }
+    }
+}
+
 /// The question if the chosen backup restores only some of the app's volumes.
 pub(crate) fn question(notices: &[String]) -> Markup {
     html! {

@@ -13,7 +13,7 @@ use apps::ready::{self, title};
 use management::AppStatus;
 use management::api;
 use maud::{Markup, html};
-use model::{Condition, ConditionKind};
+use model::{Condition, ConditionKind, Timestamp};
 
 /// The ready apps that an empty cluster offers.
 const SUGGESTED: [&str; 6] = [
@@ -133,7 +133,7 @@ fn card(view: &View<'_>, app: &App<'_>, status: Option<&AppStatus>, usages: &Usa
                 (parts::state(level, &state))
             }
             (open(app))
-            @if let Some(status) = status { (marks(view, status)) }
+            @if let Some(status) = status { (marks(view.now, status)) }
             p.quiet { (parts::joined(&[&model::first_names(&boards), &usage(usages, &ids)])) }
             @if let Some(member) = noted.min_by_key(|member| member.row.remedy.is_none()) { (member::notes(view, app, member)) }
         }
@@ -141,7 +141,7 @@ fn card(view: &View<'_>, app: &App<'_>, status: Option<&AppStatus>, usages: &Usa
 }
 
 /// Whether an app is saved, proved, and would survive a lost board.
-fn marks(view: &View<'_>, status: &AppStatus) -> Markup {
+fn marks(now: Timestamp, status: &AppStatus) -> Markup {
     let backups = status
         .titled_volumes()
         .filter(|(_, volume)| !volume.is_left_out)
@@ -149,7 +149,7 @@ fn marks(view: &View<'_>, status: &AppStatus) -> Markup {
     let rehearsals = status.app.rehearsals.clone().unwrap_or_default();
     let proved = match (&rehearsals.failure, rehearsals.proved_at) {
         (Some(_), _) => (Level::Warm, "Proof failed"),
-        (None, Some(_)) if rehearsals.is_proof_old(view.now) => (Level::Warm, "Proof is old"),
+        (None, Some(_)) if rehearsals.is_proof_old(now) => (Level::Warm, "Proof is old"),
         (None, Some(_)) if rehearsals.left_out.is_empty() => (Level::Well, "Proved"),
         (None, Some(_)) => (Level::Well, "Proved in part"),
         (None, None) => (Level::Quiet, "Not proved"),
@@ -171,7 +171,7 @@ fn marks(view: &View<'_>, status: &AppStatus) -> Markup {
             @match backups.min() {
                 None => { @if !status.volumes.is_empty() { (mark(Level::Warm, "No backup")) } }
                 Some(None) => (mark(Level::Warm, "No backup")),
-                Some(Some(time)) => { (mark(age, &format!("Saved {}", ago(time, view.now)))) (mark(proved.0, proved.1)) }
+                Some(Some(time)) => { (mark(age, &format!("Saved {}", ago(time, now)))) (mark(proved.0, proved.1)) }
             }
             @if !status.shrunk_volumes.is_empty() { (mark(Level::Warm, "Has lost files")) }
             @if !status.unsaved.is_empty() { (mark(gap, "Some files not saved")) }
@@ -231,4 +231,34 @@ fn first_steps(view: &View<'_>) -> Option<Markup> {
         .iter()
         .any(|(is_done, ..)| !is_done)
         .then(|| parts::section("steps", "Make your cluster safe", list))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use management::{AppVolume, Rehearsals};
+
+    #[test]
+    fn an_old_backup_and_an_old_proof_are_marked() {
+        let mut status = AppStatus::default();
+        status.volumes.push(AppVolume {
+            last_backup: Some(model::VolumeBackup::default()),
+            ..AppVolume::default()
+        });
+        status.app.rehearsals = Some(Rehearsals {
+            proved_at: Some(Timestamp::UNIX_EPOCH),
+            ..Rehearsals::default()
+        });
+        let fresh = marks(Timestamp::UNIX_EPOCH, &status).into_string();
+        assert!(
+            fresh.contains("well\">Saved") && fresh.contains("well\">Proved"),
+            "{fresh}"
+        );
+        status.old_backups.push("db".to_owned());
+        let old = marks(Timestamp::from_second(400 * 86_400).unwrap(), &status).into_string();
+        assert!(
+            old.contains("warm\">Saved") && old.contains("warm\">Proof is old"),
+            "{old}"
+        );
+    }
 }

@@ -11,7 +11,7 @@ use crate::lookups::Query;
 use crate::place::link;
 use crate::view::View;
 use maud::{Markup, html};
-use model::settings::backup::{APPEND_ONLY, FOREIGN, REPOSITORY, SCHEDULE, daily};
+use model::settings::backup::{APPEND_ONLY, FOREIGN, HELD, REPOSITORY, SCHEDULE, daily};
 use model::{BackupPlace, ConditionKind, Keep, Labels, Secret, SubjectKind};
 use std::collections::BTreeMap;
 use workflows::backup::schedule::USUAL_TIME;
@@ -272,7 +272,13 @@ fn restore(view: &View<'_>, name: &str, (place, snapshot): &(BackupPlace, Snapsh
         }
     };
     let copy = html! { (input("Name", "name").value(&format!("{}-restored", name.rsplit('/').next().unwrap_or(name))).required()) (board) };
+    let held = view
+        .secrets()
+        .ok()
+        .and_then(|secrets| HELD.get(settings(&secrets)?));
+    let loss = held.and_then(|held| held.loss_notice(snapshot));
     html! {
+        @if let Some(loss) = loss { p.note { (loss) } }
         (fold("replace", "Restore this backup …", replace))
         (fold("copy", "Restore it as a new volume …", target.fields("copy-form", copy, ("restore", "Restore"))))
     }

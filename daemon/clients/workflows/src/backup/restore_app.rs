@@ -21,6 +21,8 @@ pub struct Planned {
     pub notices: Vec<String>,
     /// True if an app's data will be of two moments: a volume keeps today's files, or another app shares a restored volume.
     pub is_partial: bool,
+    /// True if a volume had lost much of its files before this backup.
+    pub is_after_loss: bool,
 }
 
 /// The restore of all volumes of an app to one moment: that of the snapshot with this ID, or else that of its unfinished restore, or else
@@ -74,6 +76,7 @@ pub async fn plan(
     planned.spec.place = found.settings.place;
     planned.notices.extend(found.notices);
     let losses = held::loss_notices(api_client, &found.backup.snapshots).await;
+    planned.is_after_loss = !losses.is_empty();
     planned.notices.extend(losses);
     planned
         .notices
@@ -99,6 +102,7 @@ async fn repeat(api_client: &ApiClient, spec: RestoreApp) -> anyhow::Result<Plan
         saved: found.backup,
         notices: found.notices,
         is_partial: false,
+        is_after_loss: false,
     })
 }
 
@@ -179,6 +183,7 @@ async fn assign(
         saved,
         notices,
         is_partial,
+        is_after_loss: false,
     })
 }
 

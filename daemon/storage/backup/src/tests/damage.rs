@@ -178,3 +178,16 @@ fn a_file_with_the_id_of_an_empty_folder_survives_saving_and_pruning() {
     assert_eq!(fs::read(board.path("back/_data/a.json")).unwrap(), EMPTY_TREE);
     board.run_restic("check").unwrap();
 }
+
+#[test]
+fn a_repaired_snapshot_keeps_its_hold() {
+    let board = with_photos();
+    let oldest = || board.open().snapshots().unwrap().remove(0).id;
+    let held = [oldest()];
+    flip(&board.files(Kind::Pack)[0], 1_050_000);
+    check(&board);
+    assert_ne!(oldest(), held[0]);
+    board.save();
+    assert_eq!(board.open().forget_later(1, &held).unwrap().removed, 0);
+    assert_eq!(board.open().forget_later(1, &[]).unwrap().removed, 1);
+}
