@@ -157,7 +157,8 @@ impl Home<'_> {
         browser.click("#tokens summary")?;
         browser.click("#tokens button[value=revoke-token]")?;
         browser.sees("No tokens.")?;
-        self.all_answer(&basic, "401")?;
+        // Without any token the proxy offers no Basic authentication, but a phone goes on sending its token.
+        self.all_answer(&basic.replace("--anyauth", "--basic"), "401")?;
         page::fill(browser, "#token-form", &[("name", "tablet")])?;
         browser.click("#token-form button")?;
         browser.sees("bramble_")?;

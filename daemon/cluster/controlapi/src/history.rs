@@ -29,20 +29,21 @@ pub fn between(
         of_event(before, after, event, by.map(|(_, author)| author))
     });
     let mut entries: Vec<HistoryEntry> = of_events.collect();
+    if let Some((old, new)) = before.view.cluster().zip(after.view.cluster())
+        && old.spec.labels != new.spec.labels
+    {
+        let by = authors.iter().find(|(key, _)| *key == Key::Cluster);
+        let changes = changes_of_credentials(&old.spec, &new.spec);
+        entries.extend(changes.into_iter().map(|message| HistoryEntry {
+            by: by.map(|(_, author)| author.clone()),
+            ..HistoryEntry::event(after.now, "cluster", "", "update", message)
+        }));
+    }
     let reported = state::changed(&before.reports.tasks, &after.reports.tasks);
     let mut tasks: BTreeSet<TaskId> = reported.map(|(id, ..)| id.clone()).collect();
     for key in after.view.changed_since(&before.view) {
         match key {
             Key::Task(id) => drop(tasks.insert(id)),
-            Key::Cluster => {
-                let by = authors.iter().find(|(known, _)| *known == key);
-                let clusters = before.view.cluster().zip(after.view.cluster());
-                let changes = clusters.map(|(old, new)| changes_of_credentials(&old.spec, &new.spec));
-                entries.extend(changes.into_iter().flatten().map(|message| HistoryEntry {
-                    by: by.map(|(_, author)| author.clone()),
-                    ..HistoryEntry::event(after.now, "cluster", "", "update", message)
-                }));
-            }
             Key::Operation(ref id) => {
                 let by = authors
                     .iter()

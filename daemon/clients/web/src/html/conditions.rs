@@ -6,7 +6,7 @@ use crate::conditions::level;
 use crate::rows::lasting;
 use crate::view::View;
 use maud::{Markup, html};
-use model::{Condition, RemedyAction, SubjectKind};
+use model::{Condition, ConditionKind, RemedyAction, SubjectKind};
 use std::collections::BTreeSet;
 
 /// The most conditions in a list: a lost board may take hundreds of services with it.
@@ -70,7 +70,8 @@ fn entry(view: &View<'_>, condition: &Condition, has_steps: bool) -> Markup {
                     }
                 }
             }
-            @if has_steps { (remedies::button(view, condition)) }
+            // A page without steps has its own forms for the remedies, but none for a loss.
+            @if has_steps || condition.kind == ConditionKind::VolumeShrunk { (remedies::button(view, condition)) }
         }
     }
 }
