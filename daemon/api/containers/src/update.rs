@@ -55,7 +55,7 @@ impl Containers {
         Ok(warnings)
     }
 
-    /// Fails if the board could not apply the new limits. The settings of `before` then return, or the next start would fail too.
+    /// Fails if the board could not apply the new limits. The settings of `before` are then restored, or the next start would fail too.
     async fn check_limits(&self, before: &ClusterContainer) -> Result<(), Error> {
         let board = self.boards.of(&before.node);
         let status = board.container(&before.id, 0).await;

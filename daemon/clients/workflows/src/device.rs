@@ -10,7 +10,7 @@ use qrcodegen::{QrCode, QrCodeEcc};
 /// The light border that scanners need around a QR code, in modules.
 const QUIET_ZONE: i32 = 4;
 
-/// The price of the cluster's names. WireGuard's apps can't limit a name server to some domains.
+/// The drawback of using the cluster's name server. WireGuard's apps can't limit a name server to some domains.
 pub const DNS_WARNING: &str = "While its tunnel is on, the device asks the cluster for all names. If the home can't be reached, as in a \
                                power cut, the device has no internet until you switch the tunnel off.";
 

@@ -151,7 +151,7 @@ fn lacking(applied: &Applied, task: &Task) -> Option<String> {
     ))
 }
 
-/// Delays a tunnel's task until the board tells its connections from the LAN's. A task may arrive before the map that lists it.
+/// Delays a tunnel's task until the board can recognize that task's connections. A task may arrive before the map that lists it.
 pub(crate) async fn tunnel_is_known(state: &NetworkState, task: &Task) {
     if !task.began_as_tunnel() {
         return;

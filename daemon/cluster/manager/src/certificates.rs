@@ -31,7 +31,7 @@ const REST: u32 = 10;
 #[derive(Default)]
 struct Work {
     session: Option<Arc<Session>>,
-    /// An order ends with its name, a registration without. The checks of renewal times never end.
+    /// An order returns its name, and a registration returns none. The checks of renewal times never end.
     tasks: JoinSet<Option<String>>,
     orders: BTreeMap<String, Source>,
     is_registering: bool,

@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
-/// Containers are paused for so long at most: a volume's disk may hang.
+/// The longest pause of containers: a volume's disk may hang.
 const MAX_PAUSE: Duration = Duration::from_secs(120);
 /// The time for which paused containers wait for the other boards to pause theirs.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);

@@ -86,7 +86,7 @@ async fn follow(control: UnixListener, listeners: &Listeners, mut log: mpsc::Rec
     }
 }
 
-/// Receives the next update. Meanwhile, the first warning or news of the sign-in makes the proxy ring for an update, whose answer takes both along.
+/// Receives the next update. Meanwhile, a warning or a report of the sign-in makes the proxy ask for an update, as only answers carry those.
 async fn next_update(
     daemon: &mut UnixStream,
     log: &mut mpsc::Receiver<String>,

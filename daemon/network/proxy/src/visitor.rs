@@ -5,14 +5,14 @@ use http::header::{HeaderMap, HeaderName};
 use model::route::TrustedProxies;
 use std::net::{IpAddr, SocketAddr};
 
-/// The kind of a connection's peer. No header has a part in it.
+/// The kind of a connection's peer. Headers don't affect the kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerKind {
     /// The peer asks for itself.
     Direct,
     /// A tunnel or a named proxy. All of its requests are the internet's.
     Proxy,
-    /// Another program in a cluster with a tunnel, which may lead to that program. `X-Forwarded-For` costs a request the rights of the LAN.
+    /// A program in the cluster that may relay a tunnel's requests. Its requests with `X-Forwarded-For` count as the internet's.
     Relay,
 }
 

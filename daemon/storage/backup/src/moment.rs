@@ -20,7 +20,7 @@ use rustic_core::jiff::{SignedDuration, Timestamp};
 use std::collections::HashSet;
 use std::rc::Rc;
 
-/// The captures before a pause. They end earlier with a short capture, or once they no longer get shorter.
+/// The limit of captures before a pause. The rounds also end after a short capture, or once captures no longer get shorter.
 const MAX_ROUNDS: usize = 5;
 const SHORT_ROUND: SignedDuration = SignedDuration::from_millis(200);
 const SHORT_WRITEBACK: SignedDuration = SignedDuration::from_millis(20);

@@ -195,7 +195,7 @@ fn empty_trash(home: &Path) {
 fn empty_folder_trash(home: &Path) {
     if let (Ok(pinned), Some(Ok(parent))) = (Pinned::open(home), home.parent().map(Pinned::open)) {
         empty_trash(&pinned);
-        // It stays while another restore has files in it.
+        // The home stays while another restore has files in it.
         let _ = std::fs::remove_dir(parent.join(STAGING_HOME));
     }
 }

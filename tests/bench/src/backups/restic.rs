@@ -30,7 +30,7 @@ impl<'a> Restic<'a> {
         self.run(data, "backup .")
     }
 
-    /// The work of a scheduled backup. Bramble reads a repository of up to 256 MiB completely, and always prunes; restic only prunes after
+    /// The work of a scheduled backup. Bramble reads a repository of up to 256 MiB completely. restic only prunes after
     /// it has removed a snapshot.
     pub fn night(&self, data: &Path) -> Result<()> {
         self.run(data, "check --with-cache --read-data")?;

@@ -31,7 +31,7 @@ pub fn is_own(path: &str) -> bool {
     path.starts_with(SIGN_IN) || [SIGN_OUT, SESSION].contains(&path)
 }
 
-/// All browsers name Gecko. The headers `Sec-Fetch-*` would not do, as plain HTTP lacks them.
+/// Every browser's `User-Agent` names Gecko. The headers `Sec-Fetch-*` would not do, as plain HTTP lacks them.
 fn is_browser(head: &Parts) -> bool {
     let agent = head.headers.get(USER_AGENT).and_then(|agent| agent.to_str().ok());
     agent.is_some_and(|agent| agent.contains("Gecko"))

@@ -19,7 +19,7 @@ pub(super) fn tracepoints(device: &Device) -> [(&'static str, String); 3] {
             "block/block_bio_queue",
             format!("dev == {disk} && nr_sector > 0 && !(rwbs ~ \"R*\")"),
         ),
-        // This one does not tell writes from reads, so direct reads count as changes.
+        // This tracepoint does not tell writes from reads, so direct reads count as changes.
         ("iomap/iomap_dio_complete", format!("dev == {number}")),
         ("ext4/ext4_es_remove_extent", format!("dev == {number}")),
     ]

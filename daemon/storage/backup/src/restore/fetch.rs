@@ -7,14 +7,14 @@ use bytes::Bytes;
 use pariter::IteratorExt as _;
 use rustic_core::DataId;
 
-/// The batches that are read at a time. They are more than the job's processors, as each also waits for the repository.
+/// The batches that are read at a time. They outnumber the job's processors, as each batch also waits for the repository.
 const READERS: usize = 4;
 /// The steps in a batch.
 const MAX_STEPS: u32 = 2048;
 /// The files of the board that a batch keeps open.
 const MAX_OPEN_FILES: u32 = 64;
 
-/// Steps with their blobs. A step has `None` if it needs no blob, or that is lost.
+/// Steps with their blobs. A step has `None` if it needs no blob, or if its blob is lost.
 #[derive(Default)]
 pub(super) struct Batch {
     pub steps: Vec<(Step, Option<Bytes>)>,

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 /// Smaller files are captured whole.
 pub(super) const MIN_SIZE: u64 = 1 << 20;
-/// The files of one folder that are followed at most. Each takes a descriptor, and the memory for its hashes.
+/// The limit of followed files in one folder. Each takes a descriptor, and the memory for its hashes.
 pub(super) const MAX_FILES: usize = 128;
 const MIN_BLOCK: u64 = 8 << 10;
 const MAX_BLOCK: u64 = 1 << 20;

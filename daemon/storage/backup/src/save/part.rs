@@ -41,7 +41,7 @@ pub(crate) struct Part {
     captured: Option<Captured>,
 }
 
-/// Tells the folder, and the folders among its entries, from others that take their places. An entry may be a mount point.
+/// Identifies the folder and the folders among its entries, to detect their replacement. An entry may be a mount point.
 fn identity(saving: &Saving) -> Vec<Option<(u64, u64)>> {
     let names = saving.entries.iter().map(String::as_str).chain(["."]);
     let identities = names.map(|name| {

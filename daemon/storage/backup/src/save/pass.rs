@@ -227,7 +227,7 @@ impl Pass<'_> {
         }
     }
 
-    /// A file that grows is saved as long as it was.
+    /// A growing file is saved only up to its earlier length.
     fn whole_file(&mut self, file: &File, size: u64) -> Stored {
         let mut at = 0;
         self.store

@@ -244,7 +244,7 @@ fn without_events_only_changed_entries_and_moved_folders_are_selected() {
     assert!(data.has_lost_names);
 }
 
-/// Earlier releases saved with rustic's archiver, and their backups must deduplicate.
+/// New backups must deduplicate against those that rustic's archiver has written.
 #[test]
 fn patched_files_have_the_chunks_that_rustic_cuts() {
     let (board, database) = with_database();

@@ -18,7 +18,7 @@ use state::Format;
 use std::cmp::Reverse;
 
 const MB: u64 = 1_000_000;
-/// Fewer files are no loss by their number alone.
+/// Below this number, missing files count only by their bytes.
 const FEW_FILES: u64 = 20;
 /// So many files are a loss even if they are small beside the remaining files.
 const MANY_FILES: u64 = 1000;
@@ -29,7 +29,7 @@ const EMPTY_BYTES: u64 = 4096;
 /// After this time, a peak expires as soon as the volume stops shrinking.
 const PEAK_LIFETIME: SignedDuration = SignedDuration::from_hours(90 * 24);
 
-/// Recycled logs take many bytes but few files away, and a compaction many files but few bytes. Neither is a loss.
+/// Recycling logs removes many bytes but few files, and a compaction removes many files but few bytes. Neither is a loss.
 fn is_loss(before: SavedSize, after: SavedSize) -> bool {
     let lost = before.minus(after);
     let of_files = lost.files >= FEW_FILES.max(before.files / 4)
