@@ -64,9 +64,10 @@ fn volumes_of_all_boards_come_back() -> Result<()> {
         "no board that answers has a volume none",
     )?;
 
-    // As the leader begins it at three. The backup by hand stays beside it.
-    let schedule = ["backup", "--schedule", "03:00", "--keep", "2"];
-    contains(&bramble(worker, &schedule).ok()?, "daily at 03:00")?;
+    // Half a day away: the test starts the nightly backup itself. The backup by hand stays beside it.
+    let time = worker.sh(&["date", "-d", "+12 hours", "+%H:%M"]).ok()?;
+    let schedule = ["backup", "--schedule", &time, "--keep", "2"];
+    contains(&bramble(worker, &schedule).ok()?, &format!("daily at {time}"))?;
     bramble(manager, &["backup", "--scheduled"]).ok()?;
     let listed = bramble(worker, &["backup", "ls"]).ok()?;
     ensure!(listed.matches(" photos ").count() == 2, "{listed}");

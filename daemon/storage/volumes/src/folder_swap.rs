@@ -149,15 +149,18 @@ mod tests {
         }
     }
 
+    /// A board's volumes, a restore's ID, and the name of the folder `photos`.
+    fn restore_of_photos(dir: &Path) -> (Volumes, OperationId, String) {
+        let volumes = Volumes::open(&dir.join("state"), Default::default());
+        let name = dir.join("photos").display().to_string();
+        (volumes, OperationId::from("a".repeat(25)), name)
+    }
+
     #[test]
     fn a_replaced_staging_home_redirects_nothing() {
         let dir = tempfile::tempdir().unwrap();
         let path = |name: &str| dir.path().join(name);
-        let volumes = Volumes::open(&path("state"), Default::default());
-        let (id, name) = (
-            OperationId::from("a".repeat(25)),
-            path("photos").display().to_string(),
-        );
+        let (volumes, id, name) = restore_of_photos(dir.path());
         fill(dir.path(), "photos/1 other/.discarded-1/1");
         let area = volumes.staging_area(Some(&id), &name, true).unwrap();
         fs::rename(path(STAGING_HOME), path("moved")).unwrap();
@@ -179,11 +182,7 @@ mod tests {
     fn a_backup_from_before_an_exclusion_keeps_todays_excluded_files() {
         let dir = tempfile::tempdir().unwrap();
         let path = |name: &str| dir.path().join(name);
-        let volumes = Volumes::open(&path("state"), Default::default());
-        let (id, name) = (
-            OperationId::from("a".repeat(25)),
-            path("photos").display().to_string(),
-        );
+        let (volumes, id, name) = restore_of_photos(dir.path());
         fill(&path("photos"), "newer cache/today");
         volumes
             .note_folder_exclusions(&name, &Exclusions::from_iter(["cache", "gone"]))
