@@ -33,6 +33,7 @@ pub mod alert;
 pub mod any_case;
 mod app_update;
 mod backoff;
+pub mod backup_key;
 mod backup_place;
 pub mod board;
 mod checkup;

@@ -28,7 +28,7 @@ pub(crate) fn id_from(hash: &Digest) -> Id {
     Id::new(hash.as_ref().try_into().unwrap_or_default())
 }
 
-/// A repository's master key.
+/// A repository's master key, or the key that seals the master key.
 #[derive(Clone)]
 pub(crate) struct Cipher(Key);
 
@@ -41,6 +41,10 @@ impl Cipher {
         let key = Key::from_exact_iter(parts.collect::<Vec<u8>>());
         key.map(Self)
             .ok_or_else(|| Error::Failed("the repository's master key has the wrong length".to_owned()))
+    }
+
+    pub fn from_bytes(key: [u8; 64]) -> Self {
+        Self(key.into())
     }
 
     pub fn seal(&self, plain: &[u8]) -> Result<Vec<u8>, Error> {

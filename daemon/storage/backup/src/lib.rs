@@ -7,7 +7,7 @@
 //!                     ├─ snapshots (listing) ── order (in which they were made), retention (which are old)
 //!                     ├─ check, prune ─┬─ damage (files that snapshots have lost)
 //!                     │                ├─ append_only (servers that refuse to delete)
-//!                     │                └─ index (repairs) ── packs (their format) ── cipher
+//!                     │                └─ index (repairs) ── packs (their format) ── cipher, key_file
 //!                     ├─ lock: restic's locks, which all of these take
 //!                     ├─ restore ── target (paths that stay inside a folder), metadata (owners, modes, times)
 //!                     ├─ blobs (reads them for restores and checks) ── trees (their parser)
@@ -18,7 +18,7 @@
 //!                                 └─ sftp ── ssh: on a server that people log in to
 //!  copy ── source, target, metadata: a folder that another board gets as it is, without a repository
 //! ```
-//! `rustic_core` has the formats and the keys, and prunes. This crate must not know volumes, containers or the cluster.
+//! `rustic_core` has the formats, opens repositories, and prunes. This crate must not know volumes, containers or the cluster.
 
 #![deny(missing_docs)]
 
@@ -35,6 +35,7 @@ mod error;
 pub mod folder;
 mod index;
 pub mod job;
+mod key_file;
 mod kind;
 mod lock;
 mod metadata;

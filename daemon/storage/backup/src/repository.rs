@@ -3,6 +3,7 @@
 use crate::cipher::Cipher;
 use crate::error::{Error, explain};
 use crate::folder::Folder;
+use crate::key_file;
 use crate::kind::Kind;
 use crate::place::{Place, Way};
 use crate::progress::Report;
@@ -10,7 +11,7 @@ use crate::rest::Rest;
 use crate::s3::S3;
 use crate::sftp::Sftp;
 use crate::storage::{Files, Storage};
-use rustic_core::repofile::ConfigFile;
+use rustic_core::repofile::{ConfigFile, MasterKey};
 use rustic_core::{
     ConfigOptions, Credentials, Id, KeyOptions, OpenStatus, Repository, RepositoryBackends,
     RepositoryOptions, RusticResult,
@@ -81,16 +82,21 @@ impl Opened {
 /// # Errors
 /// [`Error::Exists`] if there is one, or [`Error::Storage`].
 pub fn create(place: &Place, key: &str) -> Result<Opened, Error> {
-    create_prepared(prepare(place, Report::default())?, &Credentials::password(key))
+    create_prepared(prepare(place, Report::default())?, key)
 }
 
-pub(crate) fn create_prepared((storage, report): Prepared, key: &Credentials) -> Result<Opened, Error> {
+pub(crate) fn create_prepared((storage, report): Prepared, key: &str) -> Result<Opened, Error> {
     if !storage.list(Kind::Config)?.is_empty() {
         return Err(Error::Exists(storage.name.clone()));
     }
     let mut config = ConfigOptions::default().set_datapack_growfactor(0);
     config.set_datapack_size = PACK_SIZE.to_string().parse().ok();
-    let made = unopened(&storage, &report)?.init(key, &KeyOptions::default(), &config);
+    // The file `config` comes last, so an interruption leaves no repository that lacks its key.
+    storage.create_folders()?;
+    let master = MasterKey::new();
+    storage.add(Kind::Key, key_file::seal(&master, key)?)?;
+    let made =
+        unopened(&storage, &report)?.init(&Credentials::Masterkey(master), &KeyOptions::default(), &config);
     Opened::new(made.map_err(|error| storage.failed(&error))?, (storage, report))
 }
 
@@ -194,6 +200,7 @@ mod tests {
             ..ConfigFile::default()
         };
         let (storage, report) = prepare(&place, Report::default()).unwrap();
+        storage.create_folders().unwrap();
         let (new, name) = (unopened(&storage, &report).unwrap(), place.name.clone());
         let key = Credentials::password("key");
         // Written, but it can't be used.

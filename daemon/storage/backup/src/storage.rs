@@ -160,6 +160,12 @@ impl Storage {
         Ok(id)
     }
 
+    /// Prepares an empty place for a repository.
+    pub fn create_folders(&self) -> std::result::Result<(), Error> {
+        let created = self.files.create();
+        created.map_err(|error| self.error(format!("creating its folders failed: {error}")))
+    }
+
     /// Removes a file, unless it is gone already.
     pub fn discard(&self, kind: Kind, id: &Id) -> std::result::Result<(), Error> {
         self.cache.forget(id);
@@ -248,8 +254,9 @@ impl ReadBackend for Storage {
 }
 
 impl WriteBackend for Storage {
+    /// [`Storage::create_folders`] has done this already.
     fn create(&self) -> RusticResult<()> {
-        self.checked("creating its folders", self.files.create())
+        Ok(())
     }
 
     fn write_bytes(&self, kind: FileType, id: &Id, _: bool, content: BytesList) -> RusticResult<()> {

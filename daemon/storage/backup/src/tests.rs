@@ -1,7 +1,6 @@
 //! Real repositories in temporary folders: what is saved comes back.
 
 mod append_only;
-mod cheap_key;
 mod damage;
 mod locks;
 mod moments;
@@ -36,7 +35,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 
-const KEY: &str = "a key";
+const KEY: &str = "ABCD-EFGH-JKLM-NPQR-STUV-WXYZ-2345";
 
 #[must_use]
 fn skip_without_restic() -> bool {
@@ -69,7 +68,7 @@ impl Board {
             way: Way::Folder(folder.path().join("disk")),
             access: Access::default(),
         };
-        cheap_key::create(prepare(&place, Report::default()).unwrap()).unwrap();
+        create(&place, KEY).unwrap();
         fs::create_dir_all(folder.path().join("db/_data")).unwrap();
         Self { folder, place }
     }
@@ -426,7 +425,7 @@ fn another_board_writes_to_the_disk_by_http() {
     };
     let refused = |key: &str| open(&place, key, Report::default()).err();
     assert_eq!(refused(KEY), Some(Error::NoRepository(place.name.clone())));
-    cheap_key::create(prepare(&place, Report::default()).unwrap()).unwrap();
+    create(&place, KEY).unwrap();
     assert_eq!(refused("wrong"), Some(Error::WrongKey(place.name.clone())));
     fs::write(board.path("db/_data/file"), vec![7; 3 << 20]).unwrap();
     open(&place, KEY, Report::default())

@@ -1,52 +1,20 @@
-//! Repository keys, in a form that is easy to write down.
+//! New and typed keys of repositories.
 
 use anyhow::Context as _;
+use model::backup_key;
 use std::io::Read as _;
 
-/// Excludes letters and digits that are easily confused.
-const LETTERS: &[u8; 32] = b"ABCDEFGHJKLMNPQRSTUVWXYZ23456789";
-/// Letters of a key: 140 random bits.
-const LENGTH: usize = 28;
-/// Letters between two dashes.
-const GROUP: usize = 4;
+pub use backup_key::typed;
 
 /// A new key.
 ///
 /// # Errors
 /// If the kernel gives no random bytes.
 pub(super) fn new() -> anyhow::Result<String> {
-    let mut random = [0; LENGTH];
+    let mut random = [0; backup_key::LENGTH];
     let kernel = std::fs::File::open("/dev/urandom").and_then(|mut kernel| kernel.read_exact(&mut random));
     kernel.context("/dev/urandom")?;
-    let letters = random.map(|byte| char::from(LETTERS[usize::from(byte) % LETTERS.len()]));
-    Ok(grouped(&letters))
-}
-
-fn grouped(letters: &[char]) -> String {
-    let groups: Vec<String> = letters
-        .chunks(GROUP)
-        .map(|group| group.iter().collect())
-        .collect();
-    groups.join("-")
-}
-
-/// Normalizes a typed key. Bramble's keys are accepted in any case, with or without dashes; other keys are left unchanged.
-pub fn typed(text: &str) -> String {
-    let text = text.trim();
-    let letters: Vec<char> = text
-        .chars()
-        .filter(|letter| !letter.is_whitespace() && *letter != '-')
-        .map(|letter| letter.to_ascii_uppercase())
-        .collect();
-    let is_ours = letters.len() == LENGTH
-        && letters
-            .iter()
-            .all(|letter| LETTERS.contains(&(*letter as u8)) && letter.is_ascii());
-    if is_ours {
-        grouped(&letters)
-    } else {
-        text.to_owned()
-    }
+    Ok(backup_key::generate(random))
 }
 
 #[cfg(test)]

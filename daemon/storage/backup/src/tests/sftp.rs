@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::place::SftpAddress;
+use crate::repository::create_prepared;
 use crate::sftp::Sftp;
 use crate::ssh::Ssh;
 use crate::unfinished::MAX_AGE;
@@ -61,7 +62,7 @@ impl Server {
     }
 
     fn create(&self) -> Result<Opened, Error> {
-        cheap_key::create(self.prepare(CLUSTER, SERVER))
+        create_prepared(self.prepare(CLUSTER, SERVER), KEY)
     }
 }
 
