@@ -130,6 +130,7 @@ pub const VM: Part = Part {
         &[
             "daemon/network",
             "daemon/hardware/appliance",
+            "daemon/storage/backup/src/changed_blocks",
             "daemon/storage/disks",
             "daemon/storage/volumes",
         ],
@@ -137,6 +138,7 @@ pub const VM: Part = Part {
     work: Work::OtherKernel(&[
         "tests/vm/run all",
         "tests/vm/run foreign-disks",
+        "tests/vm/run changed-blocks",
         "tests/vm/run failover --program overwrite --from-local --only power --without-drain",
     ]),
 };
