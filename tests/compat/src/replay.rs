@@ -7,6 +7,7 @@ use crate::tap::Tap;
 use anyhow::{Context, Result};
 use lab::{Board, docker_releases};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::process::Stdio;
 use std::time::Duration;
@@ -157,17 +158,33 @@ fn at_rest(board: &Board) -> Result<bool> {
         ),
     };
     let tasks = tasks.as_array().context("the answer is no list of tasks")?;
-    let moving = services
-        .as_array()
-        .context("the answer is no list of services")?
-        .iter()
-        .any(|service| {
-            matches!(
-                service["UpdateStatus"]["State"].as_str(),
-                Some("updating" | "rollback_started")
-            )
-        });
-    Ok(tasks.iter().all(rests) && (!moving || tasks.iter().any(stuck)))
+    let services = services.as_array().context("the answer is no list of services")?;
+    let nodes = board.api("GET", "/nodes", None)?.json()?;
+    let nodes = nodes.as_array().context("the answer is no list of nodes")?;
+    let moving = services.iter().any(|service| {
+        matches!(
+            service["UpdateStatus"]["State"].as_str(),
+            Some("updating" | "rollback_started")
+        )
+    });
+    Ok(is_reconciled(services, nodes, tasks)
+        && tasks.iter().all(rests)
+        && (!moving || tasks.iter().any(stuck)))
+}
+
+/// False between a scaling or a drain and the orchestrator's reaction, when all tasks still seem to rest.
+fn is_reconciled(services: &[Value], nodes: &[Value], tasks: &[Value]) -> bool {
+    let has_its_slots = |service: &Value| {
+        let own = tasks.iter().filter(|task| task["ServiceID"] == service["ID"]);
+        let slots: BTreeSet<u64> = own.filter_map(|task| task["Slot"].as_u64()).collect();
+        let replicas = service["Spec"]["Mode"]["Replicated"]["Replicas"].as_u64();
+        replicas.is_none_or(|replicas| replicas == slots.len() as u64)
+    };
+    let awaits_drain = |node: &Value| {
+        let stays = |task: &Value| task["NodeID"] == node["ID"] && task["DesiredState"] == "running";
+        node["Spec"]["Availability"] == "drain" && tasks.iter().any(stays)
+    };
+    services.iter().all(has_its_slots) && !nodes.iter().any(awaits_drain)
 }
 
 #[cfg(test)]
