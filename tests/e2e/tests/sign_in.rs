@@ -74,7 +74,7 @@ impl Home<'_> {
             "busybox",
             "/usr/bin/python3",
             "-c",
-            include_str!("sign_in_app.py"),
+            include_str!("../programs/sign_in_app.py"),
         ]);
         self.board.sh(&command).ok()?;
         settled(self.lab, self.board, "notes", 1)?;

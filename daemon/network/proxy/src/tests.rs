@@ -513,7 +513,9 @@ async fn a_guarded_route_passes_only_sessions_and_open_paths() {
     write(&mut task, OK).await;
     read_until(&mut client, "cache-control: private").await;
     let _client = get(&proxy, "b.local", "/api/ping").await;
-    assert!(next(&listener).await.1.starts_with("GET /api/ping "));
+    // The proxy would retry the request if this connection were dropped.
+    let (_unanswered, head) = next(&listener).await;
+    assert!(head.starts_with("GET /api/ping "));
 
     let cookie = format!("cookie: {cookie}\r\n");
     let upgrade = "connection: Upgrade\r\nupgrade: websocket\r\n";

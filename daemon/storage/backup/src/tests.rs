@@ -13,7 +13,7 @@ use super::*;
 use crate::folder::Folder;
 use crate::kind::Kind;
 use crate::place::{Access, Place, Way};
-use crate::repository::{open_prepared, prepare, prepare_files};
+use crate::repository::{open_prepared, prepare_files};
 use crate::source::TICK;
 use crate::storage::Files;
 use bytes::Bytes;

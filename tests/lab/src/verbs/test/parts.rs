@@ -205,7 +205,7 @@ pub const SECOND_TIER: [&Part; 37] = [
                 "daemon/spec/src/port_exposure.rs",
                 "tests/e2e/tests/outside.rs",
                 "tests/e2e/tests/sign_in.rs",
-                "tests/e2e/tests/sign_in_app.py",
+                "tests/e2e/programs/sign_in_app.py",
                 "tests/e2e/tests/visitors.rs",
                 "daemon/model/src/route/proxies.rs",
                 "daemon/network/netstate/src/rules/vouching.rs",

@@ -102,12 +102,17 @@ impl MockBackend {
         if parts.uri.path() == "/images/json" {
             self.images_listed.fetch_add(1, Ordering::Relaxed);
         }
+        let is_removal = parts.uri.query().is_some_and(|query| query.contains("remove="));
         let images = match (parts.method.as_str(), parts.uri.path()) {
             ("GET", "/images/json") => Some(json!([
                 { "Id": "sha256:ff", "Created": 1, "Labels": null, "RepoTags": ["far:1"], "RepoDigests": [], "Size": 7 },
                 { "Id": "sha256:ee", "RepoTags": ["busy:1"], "RepoDigests": [] },
                 { "Id": "sha256:aabb", "RepoTags": ["nginx:1.10"], "RepoDigests": ["nginx@sha256:cc"] },
             ])),
+            ("GET", "/bramble/images/far:1") if is_removal => Some(json!({})),
+            (_, "/bramble/images/sha256:ee" | "/images/sha256:ee") => {
+                return Err(Error::Unavailable("the board does not answer".into()));
+            }
             ("DELETE", "/images/busy:1") => Some(json!([{ "Untagged": "busy:1" }])),
             ("DELETE", "/images/far:1") => Some(json!([{ "Untagged": "far:1" }, { "Deleted": "sha256:ff" }])),
             ("POST", "/images/prune") => Some(json!({ "ImagesDeleted": null, "SpaceReclaimed": 5 })),
