@@ -170,7 +170,7 @@ pub const SECOND_TIER: [&Part; 37] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, OpenTofu, Compose, buildx and Prometheus",
-        minutes: 6,
+        minutes: 8,
         needs: &[&BUILD],
         paths: &[&["daemon/api", "daemon/engine", "tests/clients"]],
         work: Work::Clusters("package(bramble-clients) and not test(/^(manual|docker_releases)::/)"),
@@ -234,7 +234,7 @@ pub const SECOND_TIER: [&Part; 37] = [
     &Part {
         name: "e2e-backups",
         covers: "Backups of busy apps at one moment, rehearsals, servers and second places, crashes during backups, operations that take turns, the day after a fire",
-        minutes: 18,
+        minutes: 6,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/cli/src/backup",
@@ -360,14 +360,15 @@ pub const SECOND_TIER: [&Part; 37] = [
     },
     &Part {
         name: "apps",
-        covers: "Ready apps with their real programs; failed updates of Gitea and PostgreSQL are undone; a large image that pulls slowly",
-        minutes: 7,
+        covers: "Ready apps with their real programs; PostgreSQL through faults; failed updates of Gitea and PostgreSQL are undone; a large image that pulls slowly",
+        minutes: 8,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/apps",
             "daemon/cluster/plan/src/operations/updates",
             "daemon/engine/images",
             "tests/e2e/tests/app_updates",
+            "tests/e2e/tests/database",
             "tests/e2e/tests/gitea",
             "tests/e2e/tests/ready_apps",
             "tests/e2e/tests/real_images",
@@ -375,7 +376,9 @@ pub const SECOND_TIER: [&Part; 37] = [
             "tests/lab-library/src/ready_images",
             "tests/ready-apps",
         ]],
-        work: Work::Clusters("test(/^(ready_apps::|real_images::|gitea::a_failed|app_updates::postgresql)/)"),
+        work: Work::Clusters(
+            "test(/^(database::|ready_apps::|real_images::|gitea::a_failed|app_updates::postgresql)/)",
+        ),
     },
     &Part {
         name: "upgrade",
