@@ -156,7 +156,10 @@ impl Instance {
         let processors = fs::read_dir(self.folder.0.join("per_cpu")).ok()?.count();
         let counts = |processor: usize| {
             let stats = self.folder.0.join(format!("per_cpu/cpu{processor}/stats"));
-            Counts::parse(&fs::read_to_string(stats).ok()?)
+            // The kernel formats the text anew for each read, so the pieces of several reads may not fit together.
+            let mut text = [0_u8; 1024];
+            let length = rustix::io::read(File::open(stats).ok()?, text.as_mut_slice()).ok()?;
+            Counts::parse(&String::from_utf8_lossy(text.get(..length)?))
         };
         (0..processors).map(counts).collect()
     }
