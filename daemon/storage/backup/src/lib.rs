@@ -7,8 +7,9 @@
 //!                     ├─ snapshots (listing) ── order (in which they were made), retention (which are old)
 //!                     ├─ check, prune ─┬─ damage (files that snapshots have lost)
 //!                     │                ├─ append_only (servers that refuse to delete)
-//!                     │                └─ index (repairs) ── packs (their format) ── cipher, key_file
+//!                     │                └─ index (repairs) ── packs (their format) ── cipher
 //!                     ├─ lock: restic's locks, which all of these take
+//!                     ├─ key_file: the sealed master key of a new repository
 //!                     ├─ restore ── target (paths that stay inside a folder), metadata (owners, modes, times)
 //!                     ├─ blobs (reads them for restores and checks) ── trees (their parser)
 //!                     └─ storage ─┬─ cache: the metadata that the job has read
