@@ -11,14 +11,25 @@ use std::sync::LazyLock;
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 const SVG: &str = "image/svg+xml";
+/// The style sheets, served as one file. Later sheets override earlier ones.
+const STYLES: &str = concat!(
+    include_str!("assets/styles/palette.css"),
+    include_str!("assets/styles/text.css"),
+    include_str!("assets/styles/frame.css"),
+    include_str!("assets/styles/controls.css"),
+    include_str!("assets/styles/messages.css"),
+    include_str!("assets/styles/cards.css"),
+    include_str!("assets/styles/readings.css"),
+    include_str!("assets/styles/cluster.css"),
+    include_str!("assets/styles/code.css"),
+    include_str!("assets/styles/files.css"),
+    include_str!("assets/styles/remedies.css"),
+    include_str!("assets/styles/settings.css"),
+);
 
 /// The paths of the page's files, their types and their texts. The page loads the last script when a shell is opened.
 pub(crate) const FILES: [(&str, &str, &str); 15] = [
-    (
-        "/page.css",
-        "text/css; charset=utf-8",
-        include_str!("assets/page.css"),
-    ),
+    ("/page.css", "text/css; charset=utf-8", STYLES),
     ("/icon.svg", SVG, include_str!("assets/icon.svg")),
     ("/page.js", SCRIPT, include_str!("assets/page.js")),
     ("/editor.js", SCRIPT, include_str!("assets/editor.js")),
