@@ -34,6 +34,13 @@ const ARGUMENTS: [&str; 11] = [
     "about:blank",
 ];
 
+/// A width and a height, in CSS's pixels.
+pub type Screen = (u32, u32);
+/// A phone that is held upright.
+pub const PHONE: Screen = (390, 844);
+/// A small laptop.
+pub const LAPTOP: Screen = (1280, 800);
+
 /// A browser with one window, which is closed with this value.
 pub struct Browser {
     child: Child,
@@ -216,6 +223,16 @@ impl Browser {
         }
     }
 
+    /// Loads the page again, and waits for the new document.
+    ///
+    /// # Errors
+    /// If it is not loaded in time.
+    pub fn reload(&mut self) -> Result<()> {
+        self.value("window.isOutdated = true")?;
+        self.call("Page.reload", &json!({}))?;
+        self.until("!window.isOutdated && document.readyState === 'complete'")
+    }
+
     /// The value of an expression in the page.
     ///
     /// # Errors
@@ -240,10 +257,28 @@ impl Browser {
         waited.map_err(|error| self.with_text(error))
     }
 
-    /// Adds the page's text to an error.
-    fn with_text(&mut self, error: anyhow::Error) -> anyhow::Error {
+    /// Adds the page's text to an error. With `LAB_PICTURES=1`, also keeps the page's picture and HTML.
+    fn with_text(&mut self, mut error: anyhow::Error) -> anyhow::Error {
+        if are_pictures_wanted() {
+            error = error.context(match self.keep_failure() {
+                Ok(name) => format!("see target/screenshots/{name}.png and .html"),
+                Err(error) => format!("no picture was taken: {error:#}"),
+            });
+        }
         let text = self.text().unwrap_or_else(|error| format!("({error:#})"));
         error.context(format!("the page says:\n{text}"))
+    }
+
+    /// Keeps the page's picture and HTML, and returns the name of both files.
+    fn keep_failure(&mut self) -> Result<String> {
+        let test = thread::current().name().unwrap_or("test").replace("::", "-");
+        let name = format!("failed-{test}-{}", self.last);
+        let html = self.value("document.documentElement.outerHTML")?;
+        keep(
+            &format!("{name}.html"),
+            html.as_str().unwrap_or_default().as_bytes(),
+        )?;
+        self.picture(&name).map(|()| name)
     }
 
     /// Waits until the page shows a text.
@@ -294,7 +329,8 @@ impl Browser {
                     json!({ "type": kind, "x": place[0], "y": place[1], "button": "left", "clickCount": 1 });
                 self.call("Input.dispatchMouseEvent", &event)?;
             }
-            Ok((self.value("window.hit")? == true).then_some(()))
+            // The promise is gone if the click has loaded another document.
+            Ok((self.value("window.hit ?? true")? == true).then_some(()))
         });
         clicked.map_err(|error| self.with_text(error))
     }
@@ -379,11 +415,36 @@ impl Browser {
             .map(drop)
     }
 
-    /// Gives the window another size, and waits until the page has it. What is wider than a phone makes the page wider, too: the picture
-    /// is to show that.
-    pub(crate) fn resize(&mut self, width: u32, height: u32) -> Result<()> {
+    /// Shows the top of the page on a screen, in the `light` or `dark` scheme, with every transition at its end.
+    ///
+    /// # Errors
+    /// If the page does not take the screen's width.
+    pub fn show_on(&mut self, (width, height): Screen, scheme: &str) -> Result<()> {
         self.size(width, height)?;
-        self.until(&format!("Math.abs(innerWidth - {width}) < 50"))
+        self.prefers(scheme)?;
+        self.until(&format!("document.documentElement.clientWidth === {width}"))?;
+        // Away from whatever was clicked last, which would look highlighted.
+        self.call(
+            "Input.dispatchMouseEvent",
+            &json!({ "type": "mouseMoved", "x": 0, "y": 0 }),
+        )?;
+        self.value(
+            "scrollTo({ top: 0, left: 0, behavior: 'instant' }), document.getAnimations() \
+             .filter(({ effect }) => effect.getComputedTiming().endTime < Infinity).forEach((animation) => animation.finish())",
+        )
+        .map(drop)
+    }
+
+    /// The window as a PNG file, in Base64.
+    ///
+    /// # Errors
+    /// If the browser sends no picture.
+    pub fn screenshot(&mut self) -> Result<String> {
+        let taken = self.call("Page.captureScreenshot", &json!({}))?;
+        Ok(taken["data"]
+            .as_str()
+            .context("the browser sent no picture")?
+            .to_owned())
     }
 
     /// Keeps a picture of the window, `target/screenshots/NAME.png`. Does nothing without `LAB_PICTURES=1`.
@@ -394,13 +455,17 @@ impl Browser {
         if !are_pictures_wanted() {
             return Ok(());
         }
-        let folder: PathBuf = lab::repository().join("target/screenshots");
-        fs::create_dir_all(&folder)?;
-        let taken = self.call("Page.captureScreenshot", &json!({}))?;
-        let picture =
-            BASE64_STANDARD.decode(taken["data"].as_str().context("the browser sent no picture")?)?;
-        Ok(fs::write(folder.join(format!("{name}.png")), picture)?)
+        keep(
+            &format!("{name}.png"),
+            &BASE64_STANDARD.decode(self.screenshot()?)?,
+        )
     }
+}
+
+fn keep(file: &str, content: &[u8]) -> Result<()> {
+    let folder = lab::repository().join("target/screenshots");
+    fs::create_dir_all(&folder)?;
+    Ok(fs::write(folder.join(file), content)?)
 }
 
 pub(crate) fn are_pictures_wanted() -> bool {

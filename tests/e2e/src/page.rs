@@ -1,12 +1,20 @@
 //! The web page of a lab's cluster, as whoever knows its password has it.
 
 use crate::TIMEOUT;
-use crate::browser::{Browser, are_pictures_wanted};
+use crate::browser::{Browser, LAPTOP, PHONE, Screen, are_pictures_wanted};
 use anyhow::{Context as _, Result, ensure};
 use lab::{Board, CommandOutput, Lab};
 use serde_json::json;
 use std::fs;
 use std::path::PathBuf;
+
+/// Each screen in each color scheme. The last two have both screens and both schemes between them.
+const LOOKS: [(Screen, &str); 4] = [
+    (LAPTOP, "dark"),
+    (PHONE, "light"),
+    (PHONE, "dark"),
+    (LAPTOP, "light"),
+];
 
 /// The command that shows or changes the password, on a board.
 ///
@@ -170,28 +178,43 @@ pub fn tools() -> Result<PathBuf> {
     Ok(folder.join("node_modules"))
 }
 
-/// Checks the place on a phone (dark) and on a laptop (light): axe finds nothing, and nothing is wider than the window. With
-/// `LAB_PICTURES=1`, keeps a picture of each.
+/// Checks the current view on a phone and on a laptop, light and dark: axe finds nothing, and nothing is wider than the window. With
+/// `LAB_PICTURES=1`, keeps the pictures `NAME-WIDTH-SCHEME.png`. Ends on the laptop, light.
 ///
 /// # Errors
 /// If the checks cannot run. Findings become complaints of the browser.
+pub fn inspect(browser: &mut Browser, name: &str) -> Result<()> {
+    check_looks(browser, name, &LOOKS)
+}
+
+/// [`inspect`] in half the time: checks only the dark phone and the light laptop, but keeps all four pictures.
+///
+/// # Errors
+/// As [`inspect`].
 pub fn audit(browser: &mut Browser, name: &str) -> Result<()> {
+    check_looks(browser, name, &LOOKS[2..])
+}
+
+fn check_looks(browser: &mut Browser, name: &str, looks: &[(Screen, &str)]) -> Result<()> {
     const FINDINGS: &str = "axe.run({ resultTypes: ['violations'] }).then(({ violations }) => violations \
-        .flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html.slice(0, 200)}`)) \
+        .flatMap(({ id, nodes }) => nodes.map(({ html, any }) => `${id}: ${html.slice(0, 200)} ${any[0]?.message ?? ''}`)) \
         .concat(document.documentElement.scrollWidth > WIDTH ? ['it is too wide'] : []))";
+    // A message covers the view.
+    browser.value("document.querySelector('#said')?.setAttribute('hidden', '')")?;
+    if are_pictures_wanted() {
+        for (screen, scheme) in LOOKS {
+            browser.show_on(screen, scheme)?;
+            browser.picture(&format!("{name}-{}-{scheme}", screen.0))?;
+        }
+    }
     if browser.value("window.axe === undefined")? == true {
         browser.value(&(fs::read_to_string(tools()?.join("axe-core/axe.min.js"))? + "\n;0"))?;
     }
-    // A message covers the place.
-    browser.value("document.querySelector('#said').hidden = true")?;
-    for (width, height, scheme) in [(390, 844, "dark"), (1200, 800, "light")] {
-        browser.resize(width, height)?;
-        browser.prefers(scheme)?;
-        browser.value("scrollTo(0, 0)")?;
-        browser.picture(&format!("{name}-{width}"))?;
+    for &(screen @ (width, _), scheme) in looks {
+        browser.show_on(screen, scheme)?;
         let found = browser.value(&FINDINGS.replace("WIDTH", &width.to_string()))?;
         if found != json!([]) {
-            browser.complain(format!("{name} at {width} px: {found}"));
+            browser.complain(format!("{name} at {width} px, {scheme}: {found}"));
         }
     }
     Ok(())

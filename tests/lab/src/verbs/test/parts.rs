@@ -451,6 +451,33 @@ pub const SECOND_TIER: &[&Part] = &[
         work: Work::Clusters("package(bramble-e2e) and test(/^page_(bad_days|files|first_minutes|year)::/)"),
     },
     &Part {
+        name: "e2e-household",
+        covers: "The page on a good day, the household's page, apps' icons and settings, photos",
+        minutes: 6,
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/clients/web",
+            "daemon/network/proxy",
+            "tests/e2e/tests/page",
+        ]],
+        work: Work::Clusters(
+            "package(bramble-e2e) and test(/^page_(household|icons|looks|photos|settings)::/)",
+        ),
+    },
+    &Part {
+        name: "e2e-remedies",
+        covers: "The page's remedies while a backup runs, and its buttons that need servers or disks",
+        minutes: 5,
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/clients/web",
+            "daemon/cluster/controlapi/src/conditions",
+            "daemon/model/src/condition",
+            "tests/e2e/tests/page",
+        ]],
+        work: Work::Clusters("package(bramble-e2e) and test(/^page_(buttons|remedies)::/)"),
+    },
+    &Part {
         name: "stores",
         covers: "Discovery by Consul and ZooKeeper; the first tier has etcd",
         minutes: 1,
@@ -821,7 +848,7 @@ mod tests {
         assert_eq!(called("image/README.md"), [""; 0]);
         assert_eq!(
             called("daemon/clients/web/src/app.rs"),
-            ["e2e-boards", "e2e-page"]
+            ["e2e-boards", "e2e-page", "e2e-household", "e2e-remedies"]
         );
     }
 
