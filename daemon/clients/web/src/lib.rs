@@ -29,6 +29,7 @@ mod lookups;
 mod operations;
 mod order;
 mod page;
+mod pending;
 mod place;
 mod port_80;
 mod port_notes;

@@ -114,7 +114,9 @@ impl Page {
             now,
             ask: &ask,
         };
-        let seen = html::place(&view, query.text("at"), self.updates.progress().as_ref());
+        let seen = crate::pending::with_notes(&view, |view| {
+            html::place(view, query.text("at"), self.updates.progress().as_ref())
+        });
         (seen, is_complete.get())
     }
 

@@ -2,7 +2,7 @@
 
 use crate::cluster::ClusterState;
 use crate::lookups::{Answer, Query};
-use crate::refusal::readable;
+use crate::pending;
 use maud::{Markup, html};
 use model::{AccessRole, Secret, Timestamp};
 use serde::de::DeserializeOwned;
@@ -42,10 +42,19 @@ impl View<'_> {
     }
 
     fn bytes(&self, query: Query) -> Result<bytes::Bytes, Markup> {
-        match (self.ask)(query) {
+        match (self.ask)(query.clone()) {
             Some(Ok(answer)) => Ok(answer),
-            Some(Err(error)) => Err(unavailable(&readable(error.to_string(), error.reason()))),
-            None => Err(html! { p.quiet data-missing { "Loading …" } }),
+            Some(Err(error)) => Err(pending::note(&query, Some(&error))),
+            None => Err(pending::note(&query, None)),
+        }
+    }
+
+    /// An app's status, or else the note to show in its place; none if the app is gone, or the leader runs an earlier release.
+    pub fn app_status(&self, app: &str) -> Result<Option<management::AppStatus>, Markup> {
+        let call = management::api::apps(Some(app));
+        match (self.ask)(Query::api(&call.uri)) {
+            Some(Err(error)) if pending::is_absence(&error) => Ok(None),
+            _ => Ok(self.call(call)?.pop()),
         }
     }
 

@@ -74,7 +74,10 @@ fn overview(view: &View<'_>, app: &App<'_>) -> Markup {
     html! {
         (conditions::section(view, "attention", false, &is_own))
         @if !is_first_download {
-            (whole_app::card(view, app))
+            @match view.app_status(app.name) {
+                Ok(_) => (whole_app::card(view, app)),
+                Err(note) => { div.card #whole-app-pending { (note) } }
+            }
             @if view.is_admin() { (updates(view, app)) }
         }
         @for one in &app.members { (member::overview(view, app, one, &used)) }

@@ -16,7 +16,10 @@ use workflows::backup::sheet::Sheet;
 
 /// A form for each kind of place.
 pub(super) fn choices(view: &View<'_>, which: BackupPlace) -> Markup {
-    let secrets = view.secrets().unwrap_or_default();
+    let secrets = match view.secrets() {
+        Ok(secrets) => secrets,
+        Err(note) => return note,
+    };
     let has_schedule = settings(&secrets).is_some_and(|labels| SCHEDULE.is_set(labels));
     let form = |kind: &str, summary: &str, fields: Markup| {
         let fields = html! {
@@ -43,9 +46,10 @@ pub(super) fn choices(view: &View<'_>, which: BackupPlace) -> Markup {
             .fields(&format!("{kind}-form"), fields, button),
         )
     };
-    let disks = storage::data_disks(view).unwrap_or_default();
-    let usable = disks
+    let listed = storage::data_disks(view);
+    let usable = listed
         .iter()
+        .flatten()
         .filter(|disk| matches!(disk.state, DiskState::InUse | DiskState::OtherCluster));
     let disks: Vec<(String, String)> = usable
         .filter_map(|disk| {
@@ -78,7 +82,9 @@ pub(super) fn choices(view: &View<'_>, which: BackupPlace) -> Markup {
         .collect();
     let place = |label, example| input(label, "place").example(example).required();
     let all = html! {
-        @if disks.is_empty() {
+        @if let Err(note) = &listed {
+            (note)
+        } @else if disks.is_empty() {
             (fold("no-disk", "On a disk of a board", html! { p { "Plug a disk into a board, and take it into use in " a href="#/storage" { "Storage" } "." } }))
         } @else {
             (form("disk", "On a disk of a board", select("Disk", "place", &disks, "")))
