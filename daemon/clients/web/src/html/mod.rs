@@ -14,6 +14,7 @@ mod catalog;
 mod conditions;
 pub(crate) mod devices;
 mod difference;
+mod discard;
 mod entrances;
 pub(crate) mod file;
 pub(crate) mod files;
