@@ -23,6 +23,8 @@ pub const PAGE_PORT: u16 = 2378;
 pub const FALLBACK_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 80);
 /// The DSCP of the proxy's connections for uptime monitors, which neither wake an app nor count as its use. From RFC 2474's pool for local use.
 pub const MONITOR_DSCP: u32 = 0b01_0011;
+/// The `User-Agent` with which the web page asks an app for its icon. The proxy treats these requests like those of an uptime monitor.
+pub const ICON_AGENT: &str = "bramble-icons";
 
 /// The clients that a route, or a published port at an IPv6 address, answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

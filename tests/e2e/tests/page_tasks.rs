@@ -417,7 +417,7 @@ fn add_a_board(owner: &mut Owner<'_>) -> Result<()> {
 fn see_events(owner: &mut Owner<'_>) -> Result<()> {
     follow(&mut owner.browser, "/activity")?;
     owner.browser.until(
-        r"/\d\d:\d\d\s+service photos\s+updated/.test(document.querySelector('#page main').innerText)",
+        r"/\d\d:\d\d\s+photos\s+updated/i.test(document.querySelector('#page main').innerText)",
     )?;
     audit(&mut owner.browser, "activity")
 }

@@ -157,6 +157,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "httpd",
             "management",
             "model",
+            "outgoing",
             "spec",
             "workflows",
         ],

@@ -1,6 +1,7 @@
 //! The cluster's state from the Engine API, cached for all browsers.
 
 use crate::conditions;
+use crate::names::Names;
 use crate::refusal::readable;
 use client::ApiClient;
 use futures::future::join_all;
@@ -57,6 +58,8 @@ pub(crate) struct ClusterState {
     pub floating: Option<FloatingStatus>,
     /// Routes and their certificates; none without an answer.
     pub https: Option<HttpsStatus>,
+    /// The owner's names for its apps.
+    pub names: Names,
 }
 
 /// A line of `docker ps`.
@@ -188,7 +191,10 @@ impl Observer {
             _ => (Instant::now(), BTreeMap::new()),
         };
         let known = last.as_ref().map(|look| &look.state.containers[..]);
-        let state = Arc::new(self.look(&reports, known.unwrap_or_default()).await);
+        let mut state = self.look(&reports, known.unwrap_or_default()).await;
+        let names = last.as_ref().map(|look| look.state.names.clone());
+        state.names = names.unwrap_or_default().updated(&self.engine, &state).await;
+        let state = Arc::new(state);
         *last = Some(Look {
             at: Instant::now(),
             reported,

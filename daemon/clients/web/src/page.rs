@@ -7,6 +7,7 @@ use crate::downloads::Downloads;
 use crate::form::Fields;
 use crate::guard::host;
 use crate::html;
+use crate::icons::Icons;
 use crate::lookups::{Lookups, Query};
 use crate::shell::Shells;
 use crate::update::Updates;
@@ -36,6 +37,7 @@ pub(crate) struct Page {
     pub engine: ApiClient,
     pub access: Access,
     pub observer: Observer,
+    pub icons: Icons,
     pub loader: apps::Loader,
     pub shells: Shells,
     pub updates: Updates,
@@ -55,6 +57,7 @@ impl Page {
         let page = Arc::new(Self {
             name: name.unwrap_or_else(|| settings.hostname.clone()),
             observer: Observer::new(&engine),
+            icons: Icons::new(engine.clone()),
             loader: apps::Loader::confined(&settings.run_dir),
             shells: Shells::default(),
             downloads: Downloads::default(),

@@ -8,6 +8,7 @@ use crate::consent;
 use crate::form::{Fields, Reply};
 use crate::guard::{BUNDLE, STACK, guard, host, with_body};
 use crate::html;
+use crate::icons::Icon;
 use crate::image;
 use crate::page::Page;
 use crate::place::link;
@@ -56,6 +57,7 @@ pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> 
     Ok(assets::routes()
         .route("/", get(shell))
         .route("/icons/{name}", get(assets::icon))
+        .route("/apps/{app}/icon", get(app_icon))
         .route("/stores/{store}/icons/{app}", get(store_icon))
         .route("/authority.crt", get(authority))
         .route(AUTHORITY_PATH, get(routes_authority))
@@ -112,15 +114,30 @@ fn by_https(host: &Authority) -> String {
     format!("https://{}:{}/", host.host(), host.port_u16().unwrap_or(80))
 }
 
-/// The icon of a store's app, as the text of a data URL. An SVG then never has the page's origin, even in a tab of its own.
+/// The icon of a store's app. A store may be private.
 async fn store_icon(
     State(page): State<Arc<Page>>,
     Path((store, app)): Path<(String, String)>,
     headers: HeaderMap,
-) -> Result<String, Refusal> {
-    let engine = page.engine.with_role(page.access.role(&headers).await?);
-    let icon = engine.call(management::api::store_icon(&store, &app)).await?;
-    Ok(format!("data:{};base64,{}", icon.media_type, icon.data))
+) -> Result<Response, Refusal> {
+    page.access.role(&headers).await?;
+    Ok(icon_or_nothing(page.icons.of_store(&store, &app).await))
+}
+
+/// The icon of an installed app.
+async fn app_icon(
+    State(page): State<Arc<Page>>,
+    Path(app): Path<String>,
+    headers: HeaderMap,
+) -> Result<Response, Refusal> {
+    page.access.role(&headers).await?;
+    let state = page.observer.state().await;
+    Ok(icon_or_nothing(page.icons.own(&state, &app).await))
+}
+
+/// Many apps have no icon, and a browser logs every 404 as an error.
+fn icon_or_nothing(icon: Option<Icon>) -> Response {
+    icon.ok_or(StatusCode::NO_CONTENT).into_response()
 }
 
 /// The cluster's CA certificate, for users who want their browser to trust it.

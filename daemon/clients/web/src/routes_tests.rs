@@ -221,6 +221,7 @@ const ROUTES: &[[&str; 4]] = &[
     ["anybody", "POST /login", "/login", ""],
     ["view", "GET /view", "/view", ""],
     ["anybody", "GET /icons/{name}", "/icons/gitea", ""],
+    ["view", "GET /apps/{app}/icon", "/apps/a/icon", ""],
     ["view", "GET /stores/{store}/icons/{app}", "/stores/a/icons/b", ""],
     ["admin", "POST /act/{kind}", "/act/stores", "act=refresh&name=a"],
     ["admin", "POST /act/{kind}", "/act/git", "act=check"],

@@ -30,6 +30,16 @@ impl View<'_> {
         self.role >= AccessRole::Deploy
     }
 
+    /// An app's name as its owner knows it.
+    pub fn title<'a>(&'a self, app: &'a str) -> &'a str {
+        self.state.names.title(app)
+    }
+
+    /// A message, or the name of a service or volume, in the owner's words.
+    pub fn words(&self, text: &str) -> String {
+        self.state.names.words(text)
+    }
+
     /// The reply to a `GET` of the API, or else the note to show in its place.
     pub fn call<T: DeserializeOwned>(&self, call: management::api::Call<T>) -> Result<T, Markup> {
         self.get(Query::Api(call.uri))

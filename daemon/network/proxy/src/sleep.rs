@@ -10,7 +10,8 @@ use http::{Method, Response, StatusCode};
 use maud::{PreEscaped, html};
 
 /// Parts of the `User-Agent` of uptime monitors, in lower case.
-const MONITORS: [&str; 8] = [
+const MONITORS: [&str; 9] = [
+    model::route::ICON_AGENT,
     "better uptime bot",
     "blackbox exporter/",
     "blackbox-exporter/",

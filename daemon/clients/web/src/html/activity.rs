@@ -72,13 +72,29 @@ fn history(view: &View<'_>, mut page: HistoryPage) -> Markup {
                     @for entry in entries {
                         li.row.event {
                             time.quiet datetime=(entry.at.to_string()) { (view.local(entry.at, "%H:%M")) }
-                            div { (parts::state(level(entry), &entry.subject())) p { (entry.text()) } }
+                            div title={ (entry.subject()) ": " (entry.text()) } {
+                                (parts::state(level(entry), &view.words(&entry.subject())))
+                                p { (view.words(&happening(entry))) }
+                            }
                         }
                     }
                 }
             }
         }
         @if page.truncated { p.quiet { "For older entries, run " code { "bramble history" } "." } }
+    }
+}
+
+/// What has happened, without the identifier of a condition's kind.
+fn happening(entry: &HistoryEntry) -> String {
+    match entry.entry_type {
+        EntryType::Begin => entry.message.clone(),
+        EntryType::End => {
+            let text = entry.text();
+            let (_, lasted) = text.rsplit_once(" ended").unwrap_or_default();
+            format!("resolved{lasted}: {}", entry.kind.replace('-', " "))
+        }
+        _ => entry.text(),
     }
 }
 
@@ -96,8 +112,8 @@ fn list(view: &View<'_>, all: &[&Operation]) -> Markup {
                 @let (level, text) = state(operation);
                 li.row id={ "operation-" (operation.id) } {
                     div {
-                        a.name href=(link(&["activity", "operation", operation.id.as_str()])) { (operation.title) }
-                        (progress(operation))
+                        a.name href=(link(&["activity", "operation", operation.id.as_str()])) { (view.words(&operation.title)) }
+                        (progress(view, operation))
                     }
                     div.end { (parts::state(level, &text)) p.quiet { (time(view, operation)) } }
                 }
@@ -114,11 +130,11 @@ fn time(view: &View<'_>, operation: &Operation) -> String {
 }
 
 /// Its progress, or the cause of its failure.
-fn progress(operation: &Operation) -> Markup {
+fn progress(view: &View<'_>, operation: &Operation) -> Markup {
     html! {
-        @if let Some(error) = &operation.status.error { p.note.bad { (with_commands(error)) } }
+        @if let Some(error) = &operation.status.error { p.note.bad { (with_commands(&view.words(error))) } }
         @if let Some(progress) = operation.progress.as_ref().filter(|_| !operation.status.state.has_ended()) {
-            p.quiet { (progress.message) @if let Some(percent) = progress.percent() { " " (percent) "\u{a0}%" } }
+            p.quiet { (view.words(&progress.message)) @if let Some(percent) = progress.percent() { " " (percent) "\u{a0}%" } }
             @if let Some(percent) = progress.percent() { meter aria-hidden="true" min="0" max="100" value=(percent) {} }
         }
     }
@@ -132,15 +148,18 @@ fn operation(view: &View<'_>, operation: &Operation) -> Markup {
         ""
     };
     html! {
-        (head(&operation.title, Some(("#/activity", "Activity")), html! { div role="status" { (parts::state(level, &text)) } }))
+        (head(&view.words(&operation.title), Some(("#/activity", "Activity")), html! { div role="status" { (parts::state(level, &text)) } }))
         div.card {
-            (progress(operation))
-            @for note in &operation.status.notes { p { (with_commands(note)) } }
+            (progress(view, operation))
+            @for note in &operation.status.notes { p { (with_commands(&view.words(note))) } }
             dl.facts {
                 (fact("Started", &(view.time(operation.meta.created_at) + by)))
                 @if operation.status.state.has_ended() { (fact("Ended", &view.time(operation.meta.updated_at))) }
-                (fact("ID", operation.id.as_str()))
             }
+            (fold("operation-details", "Details", html! {
+                dl.facts { (fact("Operation", &operation.title)) (fact("ID", operation.id.as_str())) }
+                @if let Some(error) = &operation.status.error { p { (with_commands(error)) } }
+            }))
             // A restore needs them stopped.
             @if let OperationSpec::Restore(restore) = &operation.spec {
                 @if view.is_admin() && operation.status.state.has_ended() { (member::users(view, &restore.volume)) }

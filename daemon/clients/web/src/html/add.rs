@@ -3,7 +3,7 @@
 use super::catalog::{self, Search};
 use super::file;
 use super::forms::{Target, input, select};
-use super::parts::{self, head, icon_of};
+use super::parts::{self, head};
 use crate::app::App;
 use crate::boards::size;
 use crate::lookups::Query;
@@ -86,7 +86,7 @@ fn details(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
     html! {
         (head(&ready.title, ABOVE, html! {}))
         div.lead {
-            (icon_of(&ready.store, &ready.name))
+            (super::icon::listed(&ready.store, &ready.name))
             div {
                 p { (ready.summary) }
                 p.quiet {

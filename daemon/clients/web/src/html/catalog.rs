@@ -1,6 +1,7 @@
 //! The catalog: the ready apps and the apps of stores. The board searches, so a browser gets only one page of apps.
 
-use super::parts::{count, icon_of};
+use super::icon;
+use super::parts::count;
 use crate::app::App;
 use crate::lookups::{APPS_PER_PAGE, Query};
 use crate::place::link;
@@ -153,7 +154,7 @@ fn groups(view: &View<'_>, apps: &[App<'_>], found: &[Listing]) -> Markup {
 pub(super) fn card(app: &Listing, is_installed: bool) -> Markup {
     html! {
         li.card.app {
-            (icon_of(&app.store, &app.name))
+            (icon::listed(&app.store, &app.name))
             div {
                 h3 { a.name href=(app_link(&app.id())) { (app.title) } }
                 p.quiet { (app.summary) }

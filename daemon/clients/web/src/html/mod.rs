@@ -21,6 +21,7 @@ pub(crate) mod files;
 mod forms;
 pub(crate) mod git;
 mod graph;
+mod icon;
 mod import;
 mod member;
 mod new_board;

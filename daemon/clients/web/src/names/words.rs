@@ -1,0 +1,174 @@
+//! Rewrites the cluster's messages in the owner's words. Pure.
+//!
+//! Messages are stored, come from boards of other releases, and serve the command line too, so the page translates them when it shows them.
+
+use super::Names;
+
+/// The nouns before a name that the owner's name makes needless.
+const NOUNS: [&str; 5] = ["service", "volume", "container", "network", "app"];
+/// The words after which an app's name means the app. Elsewhere, a name such as `registry` may be an ordinary word.
+const BEFORE_APP: [&str; 9] = [
+    "", "continue", "for", "move", "of", "protect", "remove", "restore", "update",
+];
+/// The length of a task's ID.
+const ID_LENGTH: usize = 25;
+
+impl Names {
+    /// A message or a name with the apps' titles, and without tasks and digests. Commands and paths stay as they are.
+    pub fn words(&self, text: &str) -> String {
+        let mut said: Vec<String> = Vec::new();
+        let mut is_command = false;
+        for token in text.split(' ') {
+            let rest = token.trim_start_matches(['(', '"', '`']);
+            let word = rest.trim_end_matches([')', '"', '`', ',', '.', ':', ';', '?']);
+            let word = word.strip_suffix("'s").unwrap_or(word);
+            let (open, close) = (&token[..token.len() - rest.len()], &rest[word.len()..]);
+            if is_command || ["bramble", "docker"].contains(&word) {
+                is_command = close.is_empty();
+                said.push(token.to_owned());
+            } else if token != "task:" {
+                let before = said.last().map(|last| last.to_lowercase()).unwrap_or_default();
+                let word = match self.name(word, &before) {
+                    Some(name) => {
+                        drop_noun(&mut said);
+                        name
+                    }
+                    None if self.has_app(word) => word.to_owned(),
+                    None => plain(word, &said).to_owned(),
+                };
+                said.push(format!("{open}{word}{close}"));
+            }
+        }
+        said.join(" ")
+    }
+
+    /// The owner's name, if the word names an app or one of its parts.
+    fn name(&self, word: &str, before: &str) -> Option<String> {
+        let name = service_of_task(word).unwrap_or(word);
+        let means_app =
+            name != word || BEFORE_APP.contains(&before) || ["app", "service", "container"].contains(&before);
+        let is_app = || {
+            self.has_app(name)
+                || self.origins.contains_key(name)
+                || before == "app" && self.title(name) != name
+        };
+        self.part(name)
+            .or_else(|| (means_app && is_app()).then(|| self.title(name).to_owned()))
+    }
+}
+
+/// Removes a phrase such as "the replicated volume" from the end.
+fn drop_noun(said: &mut Vec<String>) {
+    let mut remove = |words: &[&str]| {
+        said.pop_if(|last| words.contains(&last.to_lowercase().as_str()))
+            .is_some()
+    };
+    if remove(&NOUNS) {
+        remove(&["replicated"]);
+        remove(&["the", "its"]);
+    }
+}
+
+/// The service in a task's name, `SERVICE.SLOT.ID`.
+fn service_of_task(word: &str) -> Option<&str> {
+    let (service, rest) = word.split_once('.')?;
+    let (_, id) = rest.split_once('.')?;
+    (id.len() == ID_LENGTH).then_some(service)
+}
+
+/// A word without the scheduler's terms and without a digest. `said`: the words before it.
+fn plain<'a>(word: &'a str, said: &[String]) -> &'a str {
+    let is_digest = |text: &str| {
+        let digits = text.strip_prefix("sha256:").unwrap_or(text);
+        [12, 64].contains(&digits.len()) && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
+    };
+    let back = |count: usize| said.iter().nth_back(count).map_or("", String::as_str);
+    match (word, word.split_once('@')) {
+        ("tasks", _) if ["accept", "accepts", "new"].contains(&back(0)) => "apps",
+        ("tasks", _) => "programs",
+        ("task", _) => "program",
+        (_, Some((image, digest))) if is_digest(digest) => match back(0) == "→" && back(1) == image {
+            true => "another build",
+            false => image,
+        },
+        _ if back(0) == "to" && is_digest(word) => "another version",
+        _ if word.starts_with("sha256:") && is_digest(word) => "…",
+        _ => word,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn names() -> Names {
+        let members = [
+            ("gitea_gitea", "gitea"),
+            ("gitea_db", "gitea"),
+            ("my_blog_web", "my_blog"),
+            ("shop-web-1", "shop"),
+            ("shop-db-1", "shop"),
+            ("gitea_runner", "gitea_runner"),
+            ("tasks", "tasks"),
+        ];
+        Names {
+            members: members
+                .map(|(name, app)| (name.to_owned(), app.to_owned()))
+                .into(),
+            ..Names::default()
+        }
+    }
+
+    #[test]
+    fn messages_name_apps_and_no_tasks_or_digests() {
+        for (text, expected) in [
+            ("gitea_gitea", "Gitea"),
+            ("service gitea_db", "Gitea's db"),
+            ("my_blog_web, my_blog_old_posts", "my_blog, my_blog's old posts"),
+            ("container shop-db-1", "shop's db"),
+            (
+                "restore the replicated volume gitea_data.",
+                "restore Gitea's data.",
+            ),
+            ("network gitea_default is missing", "Gitea's network is missing"),
+            ("move gitea to home-2", "move Gitea to home-2"),
+            ("service jellyfin_jellyfin", "Jellyfin"),
+            ("gitea_db.1.0123456789abcdefghijklmno ended", "Gitea's db ended"),
+            (
+                "a task failed: task: non-zero exit (1)",
+                "a program failed: non-zero exit (1)",
+            ),
+            (
+                "update gitea_db to 0123456789ab: done",
+                "update Gitea's db to another version: done",
+            ),
+            (
+                "image a:1@0123456789ab → a:1@ba9876543210",
+                "image a:1 → another build",
+            ),
+            ("image a:1 → a:2@sha256:ba9876543210", "image a:1 → a:2"),
+            (
+                "\"docker service logs gitea_db\" explains gitea_db",
+                "\"docker service logs gitea_db\" explains Gitea's db",
+            ),
+        ] {
+            assert_eq!(names().words(text), expected);
+        }
+    }
+
+    #[test]
+    fn commands_paths_and_other_names_stay() {
+        for text in [
+            "see bramble app restore gitea",
+            "/volumes/gitea_data gitea_data/a gitea_dump.zip",
+            "gitea_runner",
+            "volume tasks_old",
+            "back up tasks",
+            "mail to ann@example.org",
+            " é_  _ \"\" (",
+            "",
+        ] {
+            assert_eq!(names().words(text), text);
+        }
+    }
+}
