@@ -18,6 +18,7 @@ const STYLES: &str = concat!(
     include_str!("assets/styles/frame.css"),
     include_str!("assets/styles/controls.css"),
     include_str!("assets/styles/messages.css"),
+    include_str!("assets/styles/icons.css"),
     include_str!("assets/styles/cards.css"),
     include_str!("assets/styles/readings.css"),
     include_str!("assets/styles/cluster.css"),
