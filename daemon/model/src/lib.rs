@@ -65,6 +65,7 @@ pub mod hidden;
 mod history;
 pub mod host_config;
 mod host_devices;
+pub mod household;
 pub mod https;
 pub mod id;
 mod image_name;

@@ -6,6 +6,7 @@ mod proxies;
 pub use names::RouteNames;
 pub use proxies::{TUNNEL_LABEL, TrustedProxies, TunnelTask, VOUCHED_PORTS};
 
+use crate::household::ServedApp;
 use crate::remote::Gateway;
 use crate::sign_in::{SignedOut, Tokens};
 use crate::{Hidden, ServiceId, Subnet};
@@ -19,7 +20,7 @@ use std::str::FromStr;
 
 /// The web page's default port, at which the page answers only the LAN.
 pub const PAGE_PORT: u16 = 2378;
-/// The address at which the proxy passes the LAN's requests on to the redirect to the page. The packet filter leads no client of port 80 there.
+/// The address at which the proxy passes the LAN's requests on to the household's page. The packet filter leads no client of port 80 there.
 pub const FALLBACK_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 80);
 /// The DSCP of the proxy's connections for uptime monitors, which neither wake an app nor count as its use. From RFC 2474's pool for local use.
 pub const MONITOR_DSCP: u32 = 0b01_0011;
@@ -152,6 +153,12 @@ pub struct Routing {
     /// None unless the cluster has devices, or answers the LAN's DNS queries.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gateway: Option<Gateway>,
+    /// The apps of the routes and of the household's page. A leader of protocol 3 sends none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub apps: Vec<ServedApp>,
+    /// The names of the apps on the household's page.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub household: Vec<String>,
 }
 
 impl Routing {

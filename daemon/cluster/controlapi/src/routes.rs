@@ -64,6 +64,14 @@ pub(crate) fn check_credentials(view: &View, old: &ClusterSpec, new: &ClusterSpe
     Ok(())
 }
 
+/// An older board would lead the household to the administrators' sign-in, and an older leader would tell no board of the apps.
+pub(crate) fn check_household(view: &View, old: &ClusterSpec, new: &ClusterSpec) -> Result<(), Error> {
+    match settings::HOUSEHOLD.is_set(new) && !settings::HOUSEHOLD.is_set(old) {
+        true => require_protocol_4(view, "the household's page"),
+        false => Ok(()),
+    }
+}
+
 fn require_protocol_4(view: &View, feature: &str) -> Result<(), Error> {
     let older = view.nodes().find(|node| node.protocol() == Protocol::V3);
     let Some(node) = older.or_else(|| view.manager_before(Format::Claims)) else {

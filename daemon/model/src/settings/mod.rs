@@ -16,6 +16,7 @@ mod values;
 pub use values::{HostName, PublicUrl, TimeZoneName, Value};
 
 use crate::errdefs::Error;
+use crate::household::ChosenApps;
 use crate::route::AddressList;
 use crate::sign_in::{SignedOut, Tokens};
 use crate::{
@@ -76,6 +77,8 @@ table! {
     RELEASES_URL: PublicUrl = crate::RELEASES_URL, Users;
     /// The times at which the cluster may move apps with data to even the boards out.
     BALANCE_WINDOW: String = "bramble.balance.window", Users;
+    /// The apps that everybody on the LAN sees at the cluster's name.
+    HOUSEHOLD: ChosenApps = "bramble.household", Users;
     /// The hash of the administrators' password for the page.
     ADMIN_PASSWORD: String = "bramble.web_password", Admins;
     /// The hash of the password of the role deploy.

@@ -1,5 +1,6 @@
 //! The types of settings' values.
 
+use crate::household::ChosenApps;
 use crate::route::AddressList;
 use crate::sign_in::{SignedOut, Tokens};
 use crate::{AppUpdateMode, FloatingSetting, Timestamp, TrustedWorkers, VolumeDriver};
@@ -38,6 +39,7 @@ values! {
     HostName: "a host name or an IPv4 address without a port, such as vpn.example.org", host_name;
     Timestamp: "a time such as 2026-12-24T03:00:00Z", standard;
     AppUpdateMode: AppUpdateMode::ALLOWED, AppUpdateMode::parse;
+    ChosenApps: ChosenApps::ALLOWED, ChosenApps::from_label;
     FloatingSetting: FloatingSetting::ALLOWED, FloatingSetting::parse;
     TrustedWorkers: TrustedWorkers::ALLOWED, TrustedWorkers::parse;
     VolumeDriver: VolumeDriver::ALLOWED, VolumeDriver::parse;

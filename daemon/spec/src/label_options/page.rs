@@ -13,6 +13,20 @@ pub struct ServicePage {
 }
 
 impl ServicePage {
+    /// Container ports that serve no web page: file sharing, mail, DNS, message brokers, databases.
+    const NO_PAGE: [u16; 18] = [
+        21, 22, 25, 53, 110, 139, 143, 445, 465, 554, 587, 993, 1883, 3306, 5432, 6379, 8883, 27017,
+    ];
+
+    /// The page that is likely to be behind a published TCP port.
+    pub fn guess(published: u16, target: u16) -> Option<Self> {
+        (!Self::NO_PAGE.contains(&target)).then(|| Self {
+            encrypted: [443, 8443, 9443].contains(&target),
+            port: published,
+            path: "/".to_owned(),
+        })
+    }
+
     /// Its URL at this host; an IPv6 address must be in brackets.
     pub fn at(&self, host: impl Display) -> String {
         let scheme = if self.encrypted { "https" } else { "http" };

@@ -8,6 +8,7 @@ mod change_tests;
 mod entries;
 mod hubs;
 mod routing;
+mod served_apps;
 mod topology;
 
 pub(super) use topology::Topology;

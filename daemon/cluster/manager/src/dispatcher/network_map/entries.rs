@@ -4,8 +4,8 @@ use imbl::OrdMap;
 use model::network_map::{Endpoint, MeshPort, NetworkService};
 use model::route::Route;
 use model::{
-    EndpointMode, NetworkId, Node, NodeId, PortConfig, PortSpan, PublishMode, Service, ServiceId, Task,
-    TaskId, TaskState, TaskStatus, WireguardKey,
+    EndpointMode, NetworkId, Node, NodeId, NodeState, PortConfig, PortSpan, PublishMode, Service, ServiceId,
+    Task, TaskId, TaskState, TaskStatus, WireguardKey,
 };
 use plan::NodeReport;
 use spec::template::{TemplateBoard, fields, render};
@@ -76,6 +76,12 @@ pub(super) type PublishedPort = (Option<Ipv4Addr>, MeshPort);
 impl Inputs {
     pub fn is_unreachable(&self, node: &NodeId) -> bool {
         self.nodes.get(node).is_some_and(|report| report.unreachable)
+    }
+
+    pub fn is_gone(&self, node: &NodeId) -> bool {
+        let report = self.nodes.get(node);
+        self.view.node(node).is_none()
+            || report.is_some_and(|report| report.unreachable || report.state == NodeState::Down)
     }
 
     /// A node in the networks that the plan gave it a place in.
@@ -198,7 +204,7 @@ impl Inputs {
     }
 
     /// The latest that its board has said of a task.
-    fn status<'a>(&'a self, task: &'a Task) -> &'a TaskStatus {
+    pub fn status<'a>(&'a self, task: &'a Task) -> &'a TaskStatus {
         let reported = self.statuses.get(&task.id);
         reported
             .filter(|reported| reported.state >= task.status.state)
@@ -248,7 +254,7 @@ pub(super) fn has_host_ports(task: &Task) -> bool {
 }
 
 /// After a power cut a task is Running without a process, until its container is made anew and well.
-fn runs(status: &TaskStatus) -> bool {
+pub(super) fn runs(status: &TaskStatus) -> bool {
     let container = status.container_status.as_ref();
     status.state == TaskState::Running && container.is_none_or(|container| container.pid > 0)
 }

@@ -3,10 +3,11 @@
 use super::entries::Inputs;
 use controlapi::{certificates, remote};
 use imbl::OrdSet;
+use model::household::ServedApp;
 use model::https::{Certificate, HttpsSettings};
 use model::remote::RemoteAccess;
 use model::route::{AddressList, Route, Routing, TrustedProxies, TunnelTask};
-use model::settings::{ROUTES_PASSWORD, ROUTES_SIGNED_OUT, ROUTES_TOKENS, TRUSTED_PROXIES};
+use model::settings::{HOUSEHOLD, ROUTES_PASSWORD, ROUTES_SIGNED_OUT, ROUTES_TOKENS, TRUSTED_PROXIES};
 use model::{BOARD_SUBNET, Hidden, Node, Service, ServiceId, Subnet, Task};
 use state::{Kind, View};
 use std::collections::BTreeSet;
@@ -69,9 +70,16 @@ fn tunnel_task(inputs: &Inputs, task: &Task) -> Option<TunnelTask> {
 }
 
 /// The whole routing of a cluster whose services have these routes.
-pub(super) fn of(inputs: &Inputs, routes: Vec<Route>, has_tunnel: bool, tasks: Vec<TunnelTask>) -> Routing {
+pub(super) fn of(
+    inputs: &Inputs,
+    routes: Vec<Route>,
+    apps: Vec<ServedApp>,
+    has_tunnel: bool,
+    tasks: Vec<TunnelTask>,
+) -> Routing {
     let view = &inputs.view;
     let gateway = remote::gateway(view);
+    let household = view.setting(HOUSEHOLD).unwrap_or_default().0;
     let proxies = TrustedProxies {
         named: view.setting(TRUSTED_PROXIES).unwrap_or_default(),
         relays: match has_tunnel {
@@ -85,6 +93,8 @@ pub(super) fn of(inputs: &Inputs, routes: Vec<Route>, has_tunnel: bool, tasks: V
         return Routing {
             proxies,
             gateway,
+            apps,
+            household,
             ..Routing::default()
         };
     }
@@ -101,6 +111,8 @@ pub(super) fn of(inputs: &Inputs, routes: Vec<Route>, has_tunnel: bool, tasks: V
         tokens: view.setting(ROUTES_TOKENS).unwrap_or_default(),
         signed_out: view.setting(ROUTES_SIGNED_OUT).unwrap_or_default(),
         gateway,
+        apps,
+        household,
     }
 }
 
@@ -127,6 +139,13 @@ pub(super) fn for_node(routing: &Arc<Routing>, view: &View, node: Option<&Node>)
     }
     (own.password, own.tokens, own.signed_out) = Default::default();
     own.routes.retain(|route| route.sign_in.is_none());
+    let is_routed = |app: &ServedApp| {
+        own.routes
+            .iter()
+            .any(|route| app.route.as_ref() == Some(&route.name))
+    };
+    own.apps
+        .retain(|app| routing.household.contains(&app.name) || is_routed(app));
     if let Some(gateway) = &mut own.gateway {
         gateway.vpn = None;
     }

@@ -3,11 +3,12 @@
 use super::entries::{Attached, Hosted, Inputs, Place, PublishedPort, has_host_ports};
 use super::hubs::Hubs;
 use super::routing;
+use super::served_apps::{self, ServedApps};
 use crate::dispatcher::feed::Concerned;
 use imbl::{OrdMap, OrdSet};
 use model::network_map::{BoardPort, BoundPort, MeshPort, NetworkService};
 use model::route::{Route, Routing};
-use model::{Network, NetworkId, Node, NodeId, NodeState, Service, ServiceId, Task, TaskId};
+use model::{Network, NetworkId, Node, NodeId, Service, ServiceId, Task, TaskId};
 use plan::Reports;
 use state::{Kind as _, View, changed};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +29,7 @@ pub(in crate::dispatcher) struct Topology {
     /// Of services that have any.
     routes: OrdMap<ServiceId, Arc<Vec<Route>>>,
     tunnels: OrdSet<ServiceId>,
+    apps: ServedApps,
     pub(super) routing: Arc<Routing>,
 }
 
@@ -64,9 +66,7 @@ impl Topology {
 
     /// True if the node was removed or is down, or its board does not answer.
     pub fn is_gone(&self, node: &NodeId) -> bool {
-        let report = self.inputs.nodes.get(node);
-        self.view().node(node).is_none()
-            || report.is_some_and(|report| report.unreachable || report.state == NodeState::Down)
+        self.inputs.is_gone(node)
     }
 
     fn members(&self, network: &NetworkId) -> Members {
@@ -160,13 +160,21 @@ impl Topology {
             .collect();
         let has_tunnel = !next.tunnels.is_empty();
         let tunnel_tasks = routing::tunnel_tasks(&new, &next.tunnels);
-        if (&next.routes, &next.tunnels) != (&self.routes, &self.tunnels)
+        next.apps = served_apps::advanced(&self.apps, old, &new, !stale.nodes.is_empty());
+        if (&next.routes, &next.tunnels, &next.apps) != (&self.routes, &self.tunnels, &self.apps)
             || routing::settings_differ(&old.view, view)
             || tunnel_tasks != self.routing.proxies.tasks
             || has_tunnel && !stale.nodes.is_empty()
         {
             let routes = next.routes.values().flat_map(|routes| routes.iter().cloned());
-            next.routing = Arc::new(routing::of(&new, routes.collect(), has_tunnel, tunnel_tasks));
+            let apps = next.apps.values().cloned().collect();
+            next.routing = Arc::new(routing::of(
+                &new,
+                routes.collect(),
+                apps,
+                has_tunnel,
+                tunnel_tasks,
+            ));
         }
         if next.hosted != self.hosted || !stale.nodes.is_empty() || view.cluster() != old.view.cluster() {
             next.board_ports = Arc::new(next.list_board_ports(&new));
