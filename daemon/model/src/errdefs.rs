@@ -98,6 +98,8 @@ pub enum Reason {
     WaitsForService,
     /// The task waits for its volumes or folders.
     WaitsForData,
+    /// The task's board is setting up a network of the task.
+    WaitsForNetwork,
     /// The task's image is being downloaded. The task's error is the progress.
     Pulling,
     /// A task of the update failed.

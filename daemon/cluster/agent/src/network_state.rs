@@ -125,6 +125,12 @@ impl NetworkState {
         });
     }
 
+    /// True if the last attempt to set up the networks had an error.
+    pub fn has_failed(&self) -> bool {
+        let applied = self.applied.borrow();
+        applied.error.is_some() || !applied.failures.is_empty()
+    }
+
     /// The first of a task's networks that the node lacks, in words, with the reason where there is one.
     pub fn lacking(&self, task: &Task) -> Option<String> {
         lacking(&self.applied.borrow(), task)

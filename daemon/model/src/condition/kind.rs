@@ -139,6 +139,8 @@ kinds! {
     WaitsForData = "waits-for-data", Critical;
     /// Tasks of the service fail or can't be placed.
     TasksFailing = "tasks-failing", Warning;
+    /// The service does not run yet, and waits for something that is on its way.
+    Starting = "starting", Hint;
     /// An update or rollback of the service has stopped.
     UpdatePaused = "update-paused", Warning;
     /// Several replicas of the service write to one volume.

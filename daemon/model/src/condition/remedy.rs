@@ -30,7 +30,7 @@ pub enum RemedyAction {
     UseDisk,
     /// Gives up the disk that the target names.
     ForgetDisk,
-    /// Moves volumes to another disk.
+    /// Moves volumes to another disk. The target, if any, is the largest volume.
     MoveVolumes,
     /// Makes the proposed moves of apps.
     Balance,

@@ -17,6 +17,7 @@ use crate::retries::Retries;
 use crate::worker_state::WorkerState;
 use assignment::Assignment;
 use exec::{Controller, Error, Step};
+use model::errdefs::Reason;
 use model::{Backoff, DiskFault, LastMessage, Task, TaskState};
 use std::sync::Arc;
 use std::time::Duration;
@@ -236,7 +237,7 @@ impl Driver {
             (self.tries, self.needs_cleanup) = (0, true);
             return reports::failure(&self.worker, &mut self.task, error).await;
         };
-        reports::retry(&self.worker, &mut self.task, error).await;
+        reports::retry(&self.worker, &mut self.task, error, None).await;
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
             () = self.assignment.ending(), if self.tried != Step::Shutdown => {}
@@ -253,7 +254,8 @@ impl Driver {
                 () = tokio::time::sleep(NETWORK_REPORT_DELAY) => {}
             }
             if let Some(lacking) = self.worker.networks.lacking(&self.task) {
-                reports::retry(&self.worker, &mut self.task, &Error::Temporary(lacking)).await;
+                let reason = (!self.worker.networks.has_failed()).then_some(Reason::WaitsForNetwork);
+                reports::retry(&self.worker, &mut self.task, &Error::Temporary(lacking), reason).await;
             }
         }
     }

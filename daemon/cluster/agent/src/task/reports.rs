@@ -3,6 +3,7 @@
 use super::remove::is_to_go;
 use crate::worker_state::WorkerState;
 use exec::{Controller, Error};
+use model::errdefs::Reason;
 use model::{DiskFault, Task, TaskState};
 use std::time::Duration;
 
@@ -44,7 +45,7 @@ pub(super) async fn progress(worker: &WorkerState, task: &Task, controller: &dyn
         let mut shown = task.clone();
         // `docker service ps` and the docker command's progress display show this field.
         shown.status.err.clone_from(&now);
-        shown.status.reason = Some(model::errdefs::Reason::Pulling);
+        shown.status.reason = Some(Reason::Pulling);
         shown.status.timestamp = (worker.now)();
         worker.report(&shown).await;
         reported = now;
@@ -65,11 +66,11 @@ pub(super) async fn processes(worker: &WorkerState, task: &Task, controller: &dy
 }
 
 /// Reports why a step is being retried.
-pub(super) async fn retry(worker: &WorkerState, task: &mut Task, error: &Error) {
+pub(super) async fn retry(worker: &WorkerState, task: &mut Task, error: &Error, reason: Option<Reason>) {
     let text = Some(error.to_string());
     if task.status.err != text {
         tracing::warn!(%error, "the task is blocked, retrying");
-        task.status.err = text;
+        (task.status.err, task.status.reason) = (text, reason);
         task.status.timestamp = (worker.now)();
         worker.report(task).await;
     }

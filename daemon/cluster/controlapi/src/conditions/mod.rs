@@ -75,14 +75,16 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     all
 }
 
-/// The list of one board: its `own` conditions replace the leader's older copy of them. The leader's advice on a full disk stays, as it names volumes.
+/// The list of one board: its `own` conditions replace the leader's older copy of them. The leader's copy of a full disk's condition stays, as it names volumes.
 pub fn merge(mut own: Vec<Condition>, mut of_cluster: Vec<Condition>, own_id: &str) -> Vec<Condition> {
     for condition in own.iter_mut().filter(|one| full_disks::is_about_space(one)) {
-        let copy = of_cluster
-            .iter()
-            .find(|copy| copy.kind == condition.kind && copy.subject.is_own_board(own_id));
-        if let Some(copy) = copy.filter(|copy| !copy.advice.is_empty()) {
-            condition.advice.clone_from(&copy.advice);
+        let is_copy = |copy: &Condition| {
+            copy.kind == condition.kind && copy.subject.is_own_board(own_id) && !copy.advice.is_empty()
+        };
+        if let Some(at) = of_cluster.iter().position(is_copy) {
+            let copy = of_cluster.remove(at);
+            (condition.message, condition.advice, condition.remedy) =
+                (copy.message, copy.advice, copy.remedy);
         }
     }
     of_cluster.retain(|condition| {

@@ -1,11 +1,10 @@
-//! Conditions of services. A task that is merely starting is no condition: there has to be an error.
+//! Conditions of services. A task that is merely starting is at most a hint: a warning needs an error or a stall.
 
 use super::data;
 use crate::ClusterView;
-use model::errdefs::Reason;
 use model::{
-    Condition, ConditionKind, NodeId, Service, Severity, Subject, SubjectKind, Task, TaskState, TaskStatus,
-    Timestamp, UpdateState,
+    Condition, ConditionKind, NodeId, Service, Severity, StartWait, Subject, SubjectKind, Task, TaskState,
+    TaskStatus, Timestamp, UpdateState,
 };
 use std::collections::BTreeMap;
 
@@ -13,8 +12,6 @@ use std::collections::BTreeMap;
 const CRASH_LOOP: u32 = 2;
 /// The time after which a running task has left a crash loop, in seconds.
 const STABLE_AFTER: i64 = 60;
-/// The time without progress after which a download counts as stalled, in seconds.
-const STALLED_AFTER: i64 = 300;
 
 /// A task and its newest status.
 type Seen<'a> = (&'a Task, &'a TaskStatus);
@@ -25,6 +22,8 @@ enum Replica<'a> {
     Healthy,
     /// It is starting, stopping or gone, without an error.
     Changing,
+    /// It is starting, and its wait is normal.
+    Waiting(StartWait<'a>, Timestamp),
     /// It fails or can't be placed.
     Failing { error: &'a str, since: Timestamp },
 }
@@ -36,8 +35,9 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
         .filter(|service| service.standalone.is_none());
     let of_service = |service: &Service| {
         let subject = Subject::new(SubjectKind::Service, &service.spec.name, service.id.as_str());
+        let replicas = replicas(cluster, service);
         let found = [
-            failing_tasks(cluster, service),
+            failing_tasks(service, &replicas).or_else(|| starting(&replicas)),
             paused_update(service),
             takes_routes(cluster, service),
             data::several_writers(service),
@@ -51,8 +51,18 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
     services.flat_map(|service| of_service(service)).collect()
 }
 
-fn failing_tasks(cluster: &ClusterView, service: &Service) -> Option<Condition> {
-    let replicas = replicas(cluster, service);
+fn starting(replicas: &[Replica<'_>]) -> Option<Condition> {
+    if replicas.iter().any(|one| matches!(one, Replica::Healthy)) {
+        return None;
+    }
+    let (wait, since) = replicas.iter().find_map(|replica| match replica {
+        Replica::Waiting(wait, since) => Some((wait, *since)),
+        _ => None,
+    })?;
+    Some(Condition::new(ConditionKind::Starting, format!("starting: {wait}")).since(since))
+}
+
+fn failing_tasks(service: &Service, replicas: &[Replica<'_>]) -> Option<Condition> {
     let healthy = replicas
         .iter()
         .filter(|one| matches!(one, Replica::Healthy))
@@ -139,9 +149,8 @@ fn replica<'a>(cluster: &ClusterView, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
     // During a backoff the newest task's error only says when the next try is.
     let backs_off = newest.origin.not_before.is_some_and(|until| until > cluster.now);
     let is_current = has_failed(status) || (newest.is_wanted() && !status.state.is_final() && !backs_off);
-    let is_pulling =
-        status.reason == Some(Reason::Pulling) && cluster.seconds_since(status.timestamp) < STALLED_AFTER;
-    let own = Some(status).filter(|_| is_current && !is_pulling).into_iter();
+    let wait = StartWait::of(newest, status, cluster.now);
+    let own = Some(status).filter(|_| is_current && wait.is_none()).into_iter();
     let mut errors = own
         .chain(failed.iter().copied())
         .filter_map(|status| status.err.as_deref());
@@ -150,7 +159,7 @@ fn replica<'a>(cluster: &ClusterView, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
             error,
             since: failed.last().copied().unwrap_or(status).timestamp,
         },
-        None => Replica::Changing,
+        None => wait.map_or(Replica::Changing, |wait| Replica::Waiting(wait, newest.made_at())),
     }
 }
 

@@ -221,8 +221,24 @@ fn a_download_is_no_failure_until_it_stalls() {
         failing("pulling db: 17 of 209 MB", 0)(task);
         task.status.reason = Some(model::errdefs::Reason::Pulling);
     });
-    assert_eq!(cluster.kinds(60), []);
+    assert_eq!(cluster.kinds(60), [Starting]);
     assert_eq!(cluster.kinds(600), [TasksFailing]);
+}
+
+#[test]
+fn the_wait_for_a_database_is_a_hint_until_it_stalls() {
+    let mut cluster = Cluster::new();
+    cluster.service(replicas(1), json!({}));
+    cluster.task(1, 10, TaskState::Pending, |task| {
+        failing("waits for service postgres, of which no task runs", 0)(task);
+        task.status.reason = Some(model::errdefs::Reason::WaitsForService);
+    });
+    assert_eq!(
+        cluster.one(Starting, 600).message,
+        "starting: waits for its database"
+    );
+    assert!(!cluster.at(600).iter().any(Condition::is_warning));
+    assert_eq!(cluster.kinds(3600), [TasksFailing]);
 }
 
 #[test]
