@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "PascalCase", default)]
 pub struct Deployment {
     /// The config that stores the version. Its name has the version's number, so only one deployment can follow a version.
+    /// A deployment that only changes existing services, as an owner's settings do, may leave it out.
     pub version: ConfigSpec,
     /// New secrets.
     pub secrets: Vec<SecretSpec>,

@@ -59,7 +59,7 @@ fn serve(lab: &Lab, port: u16, command: &[&str]) -> Result<Running> {
     Ok(server)
 }
 
-fn serve_strict_s3(lab: &Lab) -> Result<Running> {
+pub fn serve_strict_s3(lab: &Lab) -> Result<Running> {
     serve(lab, 9797, &["/usr/bin/python3", "-c", STRICT_S3, "9797", SECRET])
 }
 

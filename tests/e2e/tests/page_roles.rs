@@ -77,8 +77,8 @@ pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> R
     let targets = [board, other].map(|board| (board.address(), 8080).into());
     let load = lab.load(&targets, Style::connecting())?;
     page::follow(&mut friend, "/apps/web/settings")?;
-    friend.fill("form[id^=image] input", "nginx:1.11")?;
-    friend.click("[value=image]")?;
+    friend.fill("[name='web:image']", "nginx:1.11")?;
+    friend.click("[value=save-settings]")?;
     friend.sees("web is updated to nginx:1.11")?;
     guest.sees("nginx:1.11")?;
     lab.wait_for("the new version everywhere", TIMEOUT, || {

@@ -93,9 +93,9 @@ fn a_result_is_told_elsewhere(browser: &mut Browser) -> Result<()> {
 
 /// Neither by leaving the place, nor by a change of the app, nor by its removal.
 fn typed_text_is_never_lost(browser: &mut Browser, board: &Board) -> Result<()> {
-    const IS_KEPT: &str = "document.querySelector('form[id^=environment] textarea')?.value === 'A=1'";
+    const IS_KEPT: &str = "document.querySelector('#app-settings textarea')?.value === 'A=1'";
     page::go(browser, "/apps/web/settings")?;
-    browser.fill("form[id^=environment] textarea", "A=1")?;
+    browser.fill("#app-settings textarea", "A=1")?;
     page::go(browser, "/apps")?;
     docker(board, "service scale -d web=2")?;
     page::go(browser, "/apps/web/settings")?;

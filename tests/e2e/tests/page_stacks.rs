@@ -201,14 +201,16 @@ pub fn a_mistake_is_shown_at_its_field(lab: &Lab) -> Result<()> {
 
     // The message stays while the place is refreshed.
     page::go(&mut browser, "/apps/blog/settings")?;
-    let image = "form[id^=image] input";
+    let image = "[name='blog:image']";
     browser.fill(image, "nginx:none")?;
-    browser.click("main [value=image]")?;
+    browser.click("[value=save-settings]")?;
     browser.sees("manifest for nginx:none not found")?;
     docker(board, "service scale -d blog=2")?;
     browser.sees("2 of 2 run")?;
     browser.sees("manifest for nginx:none not found")?;
-    browser.fill(image, "nginx:1.10")?;
+    browser.click("#save-bar [type=reset]")?;
+    page::go(&mut browser, "/apps/blog")?;
+    browser.click("[id^=details-] summary")?;
     browser.click("main [value=image]")?;
     browser.sees("blog has the newest nginx:1.10 already.")?;
     a_container_gets_another_image(&mut browser, board)?;

@@ -163,12 +163,12 @@ fn scale_update_and_undo(owner: &mut Owner<'_>) -> Result<()> {
     follow(browser, "/apps/photos")?;
     follow(browser, "/apps/photos/settings")?;
     audit(browser, "app-settings")?;
-    for (form, text, said) in [
-        ("scale", "2", "set to 2 replicas"),
+    for (field, text, said) in [
+        ("replicas", "2", "The settings are saved."),
         ("image", "nginx:1.11", "updated to nginx:1.11"),
     ] {
-        browser.fill(&format!("form[id^={form}] input"), text)?;
-        browser.click(&format!("[value={form}]"))?;
+        browser.fill(&format!("[name='photos:{field}']"), text)?;
+        browser.click("[value=save-settings]")?;
         browser.sees(said)?;
     }
     follow(browser, "/apps/photos/overview")?;
@@ -217,8 +217,8 @@ fn change_a_variable(owner: &mut Owner<'_>) -> Result<()> {
     let browser = &mut owner.browser;
     follow(browser, "/apps/photos")?;
     follow(browser, "/apps/photos/settings")?;
-    browser.fill("form[id^=environment] textarea", "TZ=Europe/Rome\nCOLOUR=blue")?;
-    browser.click("[value=environment]")?;
+    browser.fill("#app-settings textarea", "TZ=Europe/Rome\nCOLOUR=blue")?;
+    browser.click("[value=save-settings]")?;
     owner.has("photos", r#"["TZ=Europe/Rome","COLOUR=blue"]"#)
 }
 
@@ -233,11 +233,11 @@ fn name_an_app(owner: &mut Owner<'_>) -> Result<()> {
     let browser = &mut owner.browser;
     follow(browser, "/apps/photos")?;
     follow(browser, "/apps/photos/settings")?;
-    browser.fill("form[id^=route] input", "photos.home.local")?;
-    browser.click("[value=route]")?;
-    page::mistake(browser, "value", "such as photos-home.local")?;
-    browser.fill("form[id^=route] input", "photos-home.local")?;
-    browser.click("[value=route]")?;
+    browser.fill("[name='photos:route']", "photos.home.local")?;
+    browser.click("[value=save-settings]")?;
+    page::mistake(browser, "photos:route", "such as photos-home.local")?;
+    browser.fill("[name='photos:route']", "photos-home.local")?;
+    browser.click("[value=save-settings]")?;
     browser.until("document.querySelector('#head .open')?.href === 'https://photos-home.local/'")
 }
 
@@ -416,9 +416,9 @@ fn add_a_board(owner: &mut Owner<'_>) -> Result<()> {
 
 fn see_events(owner: &mut Owner<'_>) -> Result<()> {
     follow(&mut owner.browser, "/activity")?;
-    owner.browser.until(
-        r"/\d\d:\d\d\s+photos\s+updated/i.test(document.querySelector('#page main').innerText)",
-    )?;
+    owner
+        .browser
+        .until(r"/\d\d:\d\d\s+photos\s+updated/i.test(document.querySelector('#page main').innerText)")?;
     audit(&mut owner.browser, "activity")
 }
 

@@ -37,8 +37,8 @@ fn a_setting_survives_an_edit_of_the_file(lab: &Lab, browser: &mut Browser) -> R
     fill(browser, "#editor", &[("name", "wiki")])?;
     apply(browser, WIKI, 1)?;
     page::go(browser, "/apps/wiki/settings")?;
-    browser.click("form[id^=reach] [type=checkbox]")?;
-    browser.click("[value=reach]")?;
+    browser.click("[name='wiki_web:reach']")?;
+    browser.click("[value=save-settings]")?;
     browser.sees("Continue anyway")?;
     page::audit(browser, "question")?;
     browser.click(".question .danger")?;

@@ -142,8 +142,8 @@ fn page_shows_the_review(shop: &Project<'_>) -> Result<()> {
     page::audit(browser, "review-versions")?;
 
     page::go(browser, "/apps/wiki/settings")?;
-    browser.click("form[id^=reach] [type=checkbox]")?;
-    browser.click("[value=reach]")?;
+    browser.click("[name='wiki_web:reach']")?;
+    browser.click("[value=save-settings]")?;
     browser.sees("Continue anyway")?;
     browser.picture("review-question")?;
     let spec = docker(shop.board, "service inspect wiki_web")?;

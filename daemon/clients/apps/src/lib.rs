@@ -71,7 +71,7 @@ pub use problem::{Field, Problem, Severity};
 pub use programs::{Program, programs};
 pub use progress::{Waiting, waiting, waiting_after_deployment};
 pub use remove::{AppVolumes, Removal, forget, remove, start_removal, volumes_of};
-pub use review::review_service;
+pub use review::{check_service, review_service};
 pub use secrets::is_secret_name;
 pub use sleep::{set_sleep, sleep_refusal};
 pub use source::{Content, File, MAX_SOURCE, Source, Value};

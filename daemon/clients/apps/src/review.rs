@@ -140,18 +140,32 @@ pub async fn review_service(
     current: Option<&Service>,
     spec: &ServiceSpec,
 ) -> Result<Vec<Consequence>, Error> {
+    let review = Box::pin(check_service(api, current, spec)).await?;
+    Ok(review.consequences.unwrap_or_default())
+}
+
+/// [`review_service`], with the reason why the leader would refuse the spec.
+///
+/// # Errors
+/// The API's error.
+pub async fn check_service(
+    api: &ApiClient,
+    current: Option<&Service>,
+    spec: &ServiceSpec,
+) -> Result<DeploymentReview, Error> {
     let call = api::review_service(&DeployedService {
         replaces: current.map(deployment::revision),
         spec: spec.clone(),
     });
-    let review = match api.call(call).await {
+    let mut review = match api.call(call).await {
         // Unknown routes are for administrators, so other roles get 403.
         Err(error) if matches!(error.status(), 403 | 404) => DeploymentReview::default(),
         review => review?,
     };
-    Ok(review
+    review
         .consequences
-        .unwrap_or_else(|| Vec::from_iter(second_writer(current, spec))))
+        .get_or_insert_with(|| Vec::from_iter(second_writer(current, spec)));
+    Ok(review)
 }
 
 #[cfg(test)]

@@ -26,14 +26,16 @@ const STYLES: &str = concat!(
     include_str!("assets/styles/files.css"),
     include_str!("assets/styles/remedies.css"),
     include_str!("assets/styles/settings.css"),
+    include_str!("assets/styles/pending.css"),
 );
 
 /// The paths of the page's files, their types and their texts. The page loads the last script when a shell is opened.
-pub(crate) const FILES: [(&str, &str, &str); 15] = [
+pub(crate) const FILES: [(&str, &str, &str); 16] = [
     ("/page.css", "text/css; charset=utf-8", STYLES),
     ("/icon.svg", SVG, include_str!("assets/icon.svg")),
     ("/page.js", SCRIPT, include_str!("assets/page.js")),
     ("/editor.js", SCRIPT, include_str!("assets/editor.js")),
+    ("/edits.js", SCRIPT, include_str!("assets/edits.js")),
     ("/elements.js", SCRIPT, include_str!("assets/elements.js")),
     ("/files.js", SCRIPT, include_str!("assets/files.js")),
     ("/icons.js", SCRIPT, include_str!("assets/icons.js")),

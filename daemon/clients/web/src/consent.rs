@@ -24,9 +24,23 @@ pub(crate) fn ask(risks: &[String], stops_scripts: bool, agreed: Option<&str>) -
 
 /// [`ask`] for the leader's review.
 pub(crate) fn question(consequences: &[Consequence], agreed: Option<&str>) -> Option<Reply> {
-    let risks = consequences.iter().filter(|one| one.verdict > Verdict::Update);
-    let stops_scripts = consequences.iter().any(|one| one.verdict > Verdict::Caution);
-    ask(&risks.map(sentence).collect::<Vec<_>>(), stops_scripts, agreed)
+    question_with(Vec::new(), consequences, agreed)
+}
+
+/// [`question`], after other risks that also stop a script.
+pub(crate) fn question_with(
+    mut risks: Vec<String>,
+    consequences: &[Consequence],
+    agreed: Option<&str>,
+) -> Option<Reply> {
+    let stops_scripts = !risks.is_empty() || consequences.iter().any(|one| one.verdict > Verdict::Caution);
+    risks.extend(
+        consequences
+            .iter()
+            .filter(|one| one.verdict > Verdict::Update)
+            .map(sentence),
+    );
+    ask(&risks, stops_scripts, agreed)
 }
 
 /// The message of a change that was made, followed by its consequences.

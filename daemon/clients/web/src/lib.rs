@@ -13,6 +13,7 @@ mod access;
 mod actions;
 mod addresses;
 mod app;
+mod app_settings;
 mod assets;
 mod boards;
 mod cluster;

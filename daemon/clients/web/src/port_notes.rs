@@ -26,9 +26,9 @@ pub(crate) fn reach_label(spec: &ServiceSpec) -> String {
     )
 }
 
-/// The answer to either switch.
-pub(crate) fn saved(spec: &ServiceSpec) -> String {
-    let note = match (
+/// The sentence to append to the answer to either switch.
+pub(crate) fn open_ports(spec: &ServiceSpec) -> String {
+    match (
         ports(spec, PortExposure::is_bypass),
         ports(spec, PortExposure::is_open),
     ) {
@@ -37,6 +37,5 @@ pub(crate) fn saved(spec: &ServiceSpec) -> String {
         }
         (_, Some(ports)) => format!(" The internet also reaches it by IPv6 at {ports}."),
         _ => String::new(),
-    };
-    format!("The setting of {} is saved.{note}", spec.name)
+    }
 }

@@ -30,6 +30,26 @@ pub(crate) fn mistake(error: Error, field: Option<&'static str>) -> Refusal {
     Refusal { error, field }
 }
 
+/// Attributes an error to the field of the first phrase that its message has, or else as [`mistake`] does. The API and other servers name
+/// no fields; a phrase decides only where the message is shown.
+pub(crate) fn by_phrase(
+    error: Error,
+    phrases: &[(&str, &'static str)],
+    otherwise: Option<&'static str>,
+) -> Refusal {
+    let text = error.to_string();
+    match phrases.iter().copied().find(|(phrase, _)| text.contains(phrase)) {
+        Some((_, field)) => at(field)(error),
+        None => mistake(error, otherwise),
+    }
+}
+
+/// Attributes an error to the field `name`, if that name is invalid or taken.
+pub(crate) fn of_new_name(error: Error) -> Refusal {
+    let field = matches!(error.status(), 400 | 409).then_some("name");
+    Refusal { error, field }
+}
+
 /// The error of a function of [`workflows`].
 pub(crate) fn of_workflow(error: anyhow::Error) -> Error {
     let text = format!("{error:#}");

@@ -45,8 +45,37 @@ pub struct Deployment {
 }
 
 impl Deployment {
+    /// True if it has no version, and only replaces the specs of services.
+    fn is_settings(&self) -> bool {
+        self.version.1 == ConfigSpec::default()
+            && self.secrets.len() + self.configs.len() + self.networks.len() + self.removed.len() == 0
+            && !self.services.is_empty()
+            && self.services.iter().all(|(replaces, _)| replaces.is_some())
+    }
+
+    /// Settings come from no file, so they are marked and reviewed as updates by Docker's route are.
+    fn attribute_settings(&mut self, view: &View) -> Terms {
+        let role = self.origin.role;
+        for (replaces, spec) in &mut self.services {
+            let old = replaces.as_ref().and_then(|seen| view.service(&seen.id));
+            plan::review::mark(role, spec, old.map(|old| &old.spec));
+        }
+        Terms {
+            origin: Origin {
+                role,
+                way: Way::Docker,
+                listed_volumes: self.origin.listed_volumes.take(),
+            },
+            agreed: self.agreed.take(),
+            ..Terms::default()
+        }
+    }
+
     /// Records the author in the version, sets the marks of the specs, and returns the terms of the review.
     pub(crate) fn attribute(&mut self, view: &View) -> Terms {
+        if self.is_settings() {
+            return self.attribute_settings(view);
+        }
         let (role, version) = (self.origin.role, &mut self.version.1);
         let mut provenance = versions::provenance(view, version, self.based_on);
         // A client of an earlier release does not say which version it has started from.
@@ -186,7 +215,8 @@ pub(crate) fn decide(
         view: view.clone(),
         transaction: Transaction::new(),
     };
-    for (id, spec) in deployment.configs.into_iter().chain([deployment.version]) {
+    let stored = (!deployment.is_settings()).then_some(deployment.version);
+    for (id, spec) in deployment.configs.into_iter().chain(stored) {
         staged.add(secrets_configs::create::<Config>(&staged.view, &id, spec, now)?)?;
     }
     for (id, spec) in deployment.secrets {
@@ -309,6 +339,20 @@ mod tests {
         );
         let refusal = deploy(&view, second(&view, [83, 83])).unwrap_err();
         assert_eq!(refusal.service.as_deref(), Some("b"));
+    }
+
+    #[test]
+    fn only_existing_services_change_without_a_version() {
+        let view = deploy(&View::default(), first()).unwrap();
+        let mut settings = second(&view, [83, 84]);
+        settings.version.1 = ConfigSpec::default();
+        let changed = deploy(&view, settings.clone()).unwrap();
+        let ports = ["a", "b"].map(|name| changed.service_named(name).unwrap().spec.ports()[0].published());
+        assert_eq!(ports, [Some(83), Some(84)]);
+        assert_eq!(changed.configs().count(), view.configs().count());
+        assert!(deploy(&changed, settings.clone()).is_err());
+        settings.services.push((None, service("c", 85)));
+        assert!(deploy(&view, settings).is_err());
     }
 
     #[test]

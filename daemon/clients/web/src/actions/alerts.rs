@@ -2,7 +2,7 @@
 
 use super::Context;
 use crate::form::{Fields, Reply};
-use crate::refusal::{Refusal, at, mistake};
+use crate::refusal::{Refusal, at, by_phrase};
 use client::ApiClient;
 use management::api;
 use model::AccessRole;
@@ -62,7 +62,14 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         _ => return Err(form.unknown().into()),
     };
     let saved = engine.call(call).await;
-    saved.map_err(|error| mistake(error, Some("url")))?;
+    let fields = [
+        ("is reserved", "name"),
+        ("recipients", "to"),
+        ("invalid mail address", "to"),
+        ("needs a user", "user"),
+        ("needs a password", "secret"),
+    ];
+    saved.map_err(|error| by_phrase(error, &fields, Some("url")))?;
     let failed = |error| {
         at("url")(Error::Invalid(format!(
             "{name} is saved, but does not work yet. {error}"

@@ -25,6 +25,7 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
                 .await?
                 .into());
         }
+        "save-settings" => return Box::pin(super::app_settings::save(context, form)).await,
         "check-updates" => return Ok(Box::pin(check_updates(context, name)).await?),
         _ => {
             let mut spec = operation_of(form)?;

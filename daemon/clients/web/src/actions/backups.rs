@@ -4,7 +4,7 @@ use super::{Context, operation};
 use crate::form::{Fields, Reply};
 use crate::html;
 use crate::place::link;
-use crate::refusal::{Refusal, at, mistake, of_workflow};
+use crate::refusal::{Refusal, at, by_phrase, mistake, of_workflow};
 use client::ApiClient;
 use management::api;
 use management::{Backup, OperationSpec, Rehearse};
@@ -172,9 +172,23 @@ fn with_login(url: &str, user: &str, password: &str) -> String {
     }
 }
 
+/// Shows a server's refusal at the credential that the server has rejected.
+fn place_refusal(error: Error) -> Refusal {
+    const CREDENTIALS: [(&str, &str); 6] = [
+        ("SignatureDoesNotMatch", "secret"),
+        // Garage's words, with the code AccessDenied.
+        ("Invalid signature", "secret"),
+        ("InvalidAccessKeyId", "id"),
+        ("AccessDenied", "id"),
+        ("401 Unauthorized", "password"),
+        ("not the key of", "key"),
+    ];
+    by_phrase(error, &CREDENTIALS, Some("place"))
+}
+
 async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     let (repository, access) = repository(form)?;
-    let refusal = |error| mistake(of_workflow(error), Some("place"));
+    let refusal = |error| place_refusal(of_workflow(error));
     if form.act() == "introduce" {
         let known = repository::introduce(client, &repository)
             .await
@@ -193,8 +207,12 @@ async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     settings.access = access;
     let opened = repository::open(client, &mut settings, || Ok(form.text("key").to_owned())).await;
     let opened = opened.map_err(refusal)?;
-    let opened = opened
-        .ok_or_else(|| at("key")(Error::invalid("This place already has backups. Enter their key.")))?;
+    let opened = opened.ok_or_else(|| {
+        at("key")(Error::invalid(match form.is_set("key") {
+            true => "This key does not open the backups at this place. Enter their key.",
+            false => "This place already has backups. Enter their key.",
+        }))
+    })?;
     if let Some(listing) = opened.of_others.as_ref().filter(|_| form.act() != "share") {
         return Ok(Reply::Shown(html::repository::choice_of_cluster(
             &listing.snapshots,
@@ -314,6 +332,19 @@ async fn restore(context: &Context, client: &ApiClient, form: &Fields) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_rejected_login_is_shown_at_its_field() {
+        for (text, field) in [
+            ("no match (SignatureDoesNotMatch)", "secret"),
+            ("rejected (AccessDenied: Forbidden: Invalid signature)", "secret"),
+            ("unknown (InvalidAccessKeyId)", "id"),
+            ("401 Unauthorized; check the name", "password"),
+            ("no bucket b (NoSuchBucket)", "place"),
+        ] {
+            assert_eq!(place_refusal(Error::invalid(text)).field, Some(field), "{text}");
+        }
+    }
 
     #[test]
     fn a_place_is_taken_with_or_without_its_prefix() {

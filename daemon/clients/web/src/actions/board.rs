@@ -3,7 +3,7 @@
 use super::{Context, new_board, path};
 use crate::form::{Fields, Reply};
 use crate::place::link;
-use crate::refusal::{Refusal, at, mistake, of_workflow};
+use crate::refusal::{Refusal, at, by_phrase, of_workflow};
 use crate::removal;
 use client::ApiClient;
 use management::api;
@@ -31,10 +31,13 @@ pub(super) async fn on_board(context: &Context, id: &str, form: &Fields) -> Resu
                     .then(|| Hidden::new(form.raw("passphrase").to_owned())),
                 country: form.optional("country"),
             };
-            engine
-                .call(api::set_wifi(id, &wifi))
-                .await
-                .map_err(|error| mistake(error, Some("passphrase")))?;
+            engine.call(api::set_wifi(id, &wifi)).await.map_err(|error| {
+                by_phrase(
+                    error,
+                    &[("country", "country"), ("ssid", "ssid")],
+                    Some("passphrase"),
+                )
+            })?;
             "The network is on the board's card. The board uses it from its next restart."
         }
         "remove" => return Ok(Reply::Go(removal::board(engine, &path).await?, link(&["boards"]))),

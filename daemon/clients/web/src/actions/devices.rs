@@ -3,7 +3,7 @@
 use super::Context;
 use crate::form::{Fields, Reply};
 use crate::html;
-use crate::refusal::{Refusal, at};
+use crate::refusal::{Refusal, at, of_new_name};
 use management::api;
 use model::errdefs::Error;
 use model::settings::{HostName, Value as _};
@@ -28,7 +28,11 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         "create-token" => {
             let creation =
                 workflows::token::create(&context.engine, form.required("name")?, form.optional("app"));
-            Ok(Reply::Shown(html::tokens::created(&Box::pin(creation).await?)))
+            let token = Box::pin(creation).await.map_err(|error| match error.status() {
+                404 => at("app")(error),
+                _ => of_new_name(error),
+            })?;
+            Ok(Reply::Shown(html::tokens::created(&token)))
         }
         "revoke-token" => {
             Box::pin(workflows::token::revoke(&context.engine, form.required("name")?)).await?;
@@ -46,6 +50,8 @@ async fn add(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
         reaches_lan: form.is_set("lan"),
         keeps_own_dns: form.is_set("no-dns"),
     };
-    let added = workflows::device::add(&context.engine, name, options, Some(public_name.0)).await?;
+    let added = workflows::device::add(&context.engine, name, options, Some(public_name.0))
+        .await
+        .map_err(of_new_name)?;
     Ok(Reply::Shown(html::devices::added(name, &added)))
 }

@@ -2,6 +2,7 @@
 
 mod alerts;
 mod app;
+mod app_settings;
 pub(crate) mod backups;
 mod board;
 pub(crate) mod compose;

@@ -14,11 +14,11 @@ use spec::owner_settings::{self, REACH_LABEL};
 use spec::{ROUTE_LABEL, SIGN_IN_LABEL};
 
 /// Tries of a change that conflicts with another user's.
-const TRIES: usize = 5;
+pub(super) const TRIES: usize = 5;
 
 /// A change of a service's specification.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum SpecChange {
+pub(super) enum SpecChange {
     Scale(u64),
     Image(Image),
     Restart,
@@ -30,6 +30,8 @@ enum SpecChange {
     BackupScope(Option<String>, Option<String>),
     /// Sets a label, or removes it.
     Label(&'static str, Option<String>),
+    /// The same for a label of the containers.
+    ContainerLabel(&'static str, Option<String>),
 }
 
 impl SpecChange {
@@ -61,7 +63,7 @@ impl SpecChange {
         }
     }
 
-    fn apply(&self, spec: &mut ServiceSpec) -> Result<(), Error> {
+    pub(super) fn apply(&self, spec: &mut ServiceSpec) -> Result<(), Error> {
         let nothing = || Error::Invalid("This service cannot be changed in this way.".to_owned());
         match self {
             Self::Scale(replicas) => {
@@ -82,6 +84,10 @@ impl SpecChange {
                 let container = spec.task_template.container_spec.as_mut().ok_or_else(nothing)?;
                 owner_settings::set_container_label(container, spec::INCLUDE_LABEL, included.as_ref());
                 owner_settings::set_container_label(container, spec::EXCLUDE_LABEL, excluded.as_ref());
+            }
+            Self::ContainerLabel(name, value) => {
+                let container = spec.task_template.container_spec.as_mut().ok_or_else(nothing)?;
+                owner_settings::set_container_label(container, name, value.as_ref());
             }
             Self::ClosePorts => {
                 let exposure = spec::PortExposure::of(spec);
@@ -121,8 +127,11 @@ impl SpecChange {
             }
             Self::Label(ROUTE_LABEL, _) => format!("The address of {name} is saved."),
             Self::ClosePorts => format!("No port of {name} leads past its sign-in now."),
-            Self::Label(SIGN_IN_LABEL | REACH_LABEL, _) => crate::port_notes::saved(spec),
-            Self::Label(..) => format!("The setting of {name} is saved."),
+            Self::Label(SIGN_IN_LABEL | REACH_LABEL, _) => format!(
+                "The setting of {name} is saved.{}",
+                crate::port_notes::open_ports(spec)
+            ),
+            Self::Label(..) | Self::ContainerLabel(..) => format!("The setting of {name} is saved."),
         }
     }
 }

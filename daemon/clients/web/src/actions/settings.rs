@@ -3,7 +3,7 @@
 use super::Context;
 use crate::form::{Fields, Reply};
 use crate::place::escape;
-use crate::refusal::{Refusal, at, mistake, of_workflow};
+use crate::refusal::{Refusal, at, by_phrase, mistake, of_new_name, of_workflow};
 use axum::http::Method;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use client::ApiClient;
@@ -24,10 +24,7 @@ pub(super) async fn on_secrets(context: &Context, form: &Fields) -> Result<Reply
             // Browsers send the ends of lines as CRLF.
             let data = BASE64_STANDARD.encode(form.raw("value").replace("\r\n", "\n"));
             let created = create(engine, json!({ "Name": name, "Labels": {}, "Data": data })).await;
-            created.map_err(|error| match error.status() {
-                400 | 409 => at("name")(error),
-                _ => error.into(),
-            })?;
+            created.map_err(of_new_name)?;
             Ok(format!("The secret {name} is saved.").into())
         }
         "remove" => {
@@ -102,7 +99,13 @@ pub(super) async fn on_https(context: &Context, form: &Fields) -> Result<Reply, 
         ),
         _ => return Err(form.unknown().into()),
     };
-    context.engine.call(call).await?;
+    let fields = [
+        ("invalid email", "email"),
+        ("invalid domain", "domain"),
+        ("invalid secret", "token"),
+    ];
+    let answer = context.engine.call(call).await;
+    answer.map_err(|error| by_phrase(error, &fields, None))?;
     Ok(done.into())
 }
 

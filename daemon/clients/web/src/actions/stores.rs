@@ -2,7 +2,7 @@
 
 use super::Context;
 use crate::form::{Fields, Reply};
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, by_phrase};
 use management::api;
 use management::catalog::StoreSpec;
 use model::{AccessRole, Hidden};
@@ -28,6 +28,12 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         ),
         _ => return Err(form.unknown().into()),
     };
-    context.engine.call(call).await?;
+    let fields = [
+        ("invalid name", "name"),
+        ("invalid token", "token"),
+        ("URL", "url"),
+    ];
+    let answer = context.engine.call(call).await;
+    answer.map_err(|error| by_phrase(error, &fields, None))?;
     Ok(format!("The store {name} {outcome}.").into())
 }

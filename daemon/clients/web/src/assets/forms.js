@@ -1,9 +1,13 @@
 // Submits forms, and shows each reply where it belongs. `form.rs` is the other end.
 
 import { selectLine } from "./editor.js";
+import { appendEdits, forgetEdits, noteEdit, showEdits } from "./edits.js";
 import { all, closest, fieldsOf, save } from "./elements.js";
 import { page, refresh, tell } from "./place.js";
 import { Refusal, ask, authorization, reason } from "./requests.js";
+
+/** @type {WeakSet<Element>} The forms with text that the board has not got. */
+const editedSinceSent = new WeakSet();
 
 /**
  * @param {HTMLFormElement} form
@@ -16,6 +20,8 @@ async function send(form, button, agreed = "") {
     // Older phones omit the submitter.
     body.append(button.name, button.value);
     body.append("agreed", agreed);
+    appendEdits(form, body);
+    editedSinceSent.delete(form);
     const [title, at, hadFocus] = [page.querySelector("h1")?.textContent ?? "", location.hash, document.activeElement === button];
     // If another place is shown by now, a message needs the name of its own.
     const named = (/** @type {string} */ text) => (location.hash === at || text.includes(title) ? text : `${title}: ${text}`);
@@ -84,10 +90,11 @@ function showQuestion(form, text, agree) {
 }
 
 /**
- * Empties a form that has done its work.
+ * Empties a form that has done its work, unless the user has typed on while it waited for the reply.
  * @param {HTMLFormElement} form
  */
 function finish(form) {
+    if (editedSinceSent.has(form)) return;
     form.reset();
     form.removeAttribute("data-edited");
     for (const plan of all(form, "[data-plan]")) plan.remove();
@@ -146,6 +153,7 @@ function attach(field, note) {
     // Beside a button there is no room for it.
     (field.closest(".editor") ?? field.closest(".line")?.lastElementChild ?? field).after(note);
     field.setAttribute("aria-invalid", "true");
+    field.closest("details")?.setAttribute("open", "");
     field.focus();
 }
 
@@ -185,10 +193,24 @@ page.addEventListener("submit", (event) => {
 
 page.addEventListener("input", (event) => {
     const form = closest(event, "form");
-    if (!form) return;
+    if (!(form instanceof HTMLFormElement)) return;
     form.setAttribute("data-edited", "");
+    editedSinceSent.add(form);
+    if (form.matches(".tracked")) noteEdit(form, event.target);
     for (const plan of all(form, "[data-plan]")) plan.remove();
     // The errors of a compose file stay in sight while it is mended.
     const own = closest(event, ".line") ?? closest(event, "label");
     if (own) forgetMistakes(own);
+});
+
+page.addEventListener("reset", (event) => {
+    const form = closest(event, ".tracked");
+    if (!form) return;
+    forgetEdits(form);
+    forgetMistakes(form);
+    for (const plan of all(form, "[data-plan]")) plan.remove();
+});
+
+page.addEventListener("shown", () => {
+    for (const form of all(page, ".tracked")) showEdits(form);
 });

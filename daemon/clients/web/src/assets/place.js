@@ -167,5 +167,5 @@ page.addEventListener("click", (event) => {
 document.body.classList.toggle(NO_STEPS, localStorage.getItem(NO_STEPS) !== null);
 
 addEventListener("beforeunload", (event) => {
-    if ([page, ...drafts.values()].some((place) => place.querySelector(":is(#editor, #text)[data-edited]"))) event.preventDefault();
+    if ([page, ...drafts.values()].some((place) => place.querySelector(":is(#editor, #text, .tracked)[data-edited]"))) event.preventDefault();
 });

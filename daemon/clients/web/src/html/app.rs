@@ -50,7 +50,7 @@ pub(super) fn place(view: &View<'_>, app: Option<&App<'_>>, name: &str, rest: &[
     }
     let (level, state) = app.state();
     Some(html! {
-        (head(::apps::ready::title(name), above, html! { (super::sleep::state_in(view, name, level, &state)) (apps::open(app)) }))
+        (head(view.title(name), above, html! { (super::sleep::state_in(view, name, level, &state)) (apps::open(app)) }))
         (trust::note())
         (tabs("App", &["apps", name], &shown, tab))
         (content)
@@ -117,10 +117,11 @@ fn settings(view: &View<'_>, app: &App<'_>) -> Markup {
                 }
             }
         }
+        (super::app_settings::form(view, app))
         @if let Some(followed) = followed { (super::git::settings(view, app.name, followed)) }
-        @for one in &app.members { (member::settings(view, app, one)) }
+        @for one in &app.members { (member::changes(view, app, one)) }
         @if app.is_stack() || app.members.len() > 1 {
-            (Target("/act/apps", &[("name", app.name)]).confirm("remove", means, ("remove", &format!("Remove {}", app.name))))
+            (Target("/act/apps", &[("name", app.name)]).confirm("remove", means, ("remove", &format!("Remove {}", view.title(app.name)))))
             @if view.is_admin() { (super::removal::form(app.name)) }
         }
     }
@@ -131,10 +132,12 @@ fn log(view: &View<'_>, app: &App<'_>, id: Option<&str>) -> Option<Markup> {
     let mut members = app.members.iter();
     let chosen = members.find(|member| id.map_or(member.row.remedy.is_some(), |id| member.row.id == id));
     let chosen = chosen.or(app.members.first())?;
+    let titles: Vec<String> = app.members.iter().map(|one| member::title(view, one)).collect();
     let members: Vec<(&str, &str)> = app
         .members
         .iter()
-        .map(|member| (member.row.id.as_str(), member.row.name.as_str()))
+        .zip(&titles)
+        .map(|(member, title)| (member.row.id.as_str(), title.as_str()))
         .collect();
     let boards = view
         .state
@@ -164,7 +167,7 @@ fn shell(view: &View<'_>, app: &App<'_>, container: &str) -> Markup {
             .find(|task| task.container.as_deref() == Some(container))
             .map(|task| task.place);
         let board = board.or_else(|| (row.id == container).then(|| row.place.clone()))?;
-        Some(format!("Shell in {} on {board}", row.name))
+        Some(format!("Shell in {} on {board}", member::title(view, member)))
     };
     html! {
         h2 { (app.members.iter().find_map(of_member).unwrap_or_else(|| "Shell".to_owned())) }

@@ -20,7 +20,7 @@ pub(super) fn tab(view: &View<'_>, app: &App<'_>) -> Markup {
             ul.rows {
                 @for (volume, target) in &volumes {
                     li.row {
-                        div { a.name href=(file_link(volume, "", &[])) { (volume) } p.quiet { "At " (target) " in the app" } }
+                        div { a.name href=(file_link(volume, "", &[])) { (view.words(volume)) } p.quiet { "At " (target) " in the app" } }
                     }
                 }
             }
@@ -61,7 +61,7 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
     let fields = html! {
         (select("Take the whole app back to", "snapshot", &options, ""))
         p { "The app loses all changes since then, and stops for a moment once the files are fetched. To get a file or folder back, open it under Files." }
-        button.danger name="act" value="restore-app" { "Restore " (apps::ready::title(app)) }
+        button.danger name="act" value="restore-app" { "Restore " (view.title(app)) }
         div data-result data-own {}
     };
     html! {

@@ -14,7 +14,10 @@ pub(super) fn card(view: &View<'_>, status: &AppStatus) -> Markup {
     let has_several = status.services.len() + status.containers.len() > 1;
     let row = |one: &Entrance| {
         let service = if has_several { one.service.as_str() } else { "" };
-        fact(&one.title(), &joined(&[service, &one.clients(), &one.proof()]))
+        fact(
+            &one.title(),
+            &joined(&[&view.words(service), &one.clients(), &one.proof()]),
+        )
     };
     let services = view
         .state

@@ -1,6 +1,6 @@
-//! A service or container of an app: its state, and its settings.
+//! A service or container of an app: its state, and its buttons.
 
-use super::forms::{Target, check_box, input, select};
+use super::forms::{Target, input};
 use super::parts::{self, fact, fold, joined, note_class};
 use super::usage::summary;
 use crate::app::{App, Member, Object};
@@ -12,21 +12,11 @@ use crate::tasks;
 use crate::view::View;
 use management::ClusterUsage;
 use maud::{Markup, html};
-use model::{Service, UPDATE_LABEL, short_digest};
+use model::Service;
 
 /// Explains what changing a container's image does.
 const ANOTHER_IMAGE: &str = "Data that the container has written outside its volumes is lost. The container keeps running until its \
      board has the new image, and rolls back if the update fails.";
-const SIGN_IN: [(&str, &str); 3] = [
-    ("", "Never"),
-    ("internet", "Only from the internet"),
-    ("true", "Always"),
-];
-const UPDATES: [(&str, &str); 3] = [
-    ("", "Do nothing"),
-    ("notify", "Tell me"),
-    ("auto", "Back up, install, and roll back on failure"),
-];
 
 /// Updates in progress, and the cause of a failure with the next step.
 pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Markup {
@@ -47,7 +37,7 @@ pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Mark
     html! {
         @if !row.notes.is_empty() {
             div class=(note_class(row.level)) {
-                @for note in row.notes.iter().rev() { p { (note) } }
+                @for note in row.notes.iter().rev() { p { (view.words(note)) } }
                 @if let Some((done, all)) = row.download {
                     meter aria-hidden="true" min="0" max=(all) value=(done) data-pull=(row.id) {}
                     p data-own {}
@@ -66,7 +56,7 @@ pub(super) fn overview(view: &View<'_>, app: &App<'_>, member: &Member<'_>, usag
     );
     html! {
         section.card id={ "row-" (row.id) } {
-            div.title { h2 { (row.name) } (super::sleep::state_in(view, app.name, row.level, &row.state)) }
+            div.title { h2 { (title(view, member)) } (super::sleep::state_in(view, app.name, row.level, &row.state)) }
             (notes(view, app, member))
             dl.facts {
                 (fact("Image", &row.image))
@@ -74,7 +64,7 @@ pub(super) fn overview(view: &View<'_>, app: &App<'_>, member: &Member<'_>, usag
                 @if !used.is_empty() { (fact("Uses", &used)) }
                 @if !mounts.is_empty() {
                     div { dt { "Data" } dd { @for (source, target) in mounts { p {
-                        @if source.starts_with('/') { (source) } @else { a href=(link(&["storage", source])) { (source) } }
+                        @if source.starts_with('/') { (source) } @else { a href=(link(&["storage", source])) { (view.words(source)) } }
                         span.quiet { " at " (target) }
                     } } } }
                 }
@@ -83,6 +73,7 @@ pub(super) fn overview(view: &View<'_>, app: &App<'_>, member: &Member<'_>, usag
                 Object::Service(service) => {
                     (task_list(view, app, &row.id))
                     @if view.may_deploy() { (service_buttons(service, true)) }
+                    (details(view, service))
                 }
                 Object::Container(container) => {
                     p.quiet { (joined(&[&row.place, &row.since])) }
@@ -91,6 +82,29 @@ pub(super) fn overview(view: &View<'_>, app: &App<'_>, member: &Member<'_>, usag
             }
         }
     }
+}
+
+/// A member's name in the owner's words.
+pub(super) fn title(view: &View<'_>, member: &Member<'_>) -> String {
+    match member.object {
+        Object::Service(service) => view.words(&service.spec.name),
+        Object::Container(container) => view.words(container.name()),
+    }
+}
+
+/// The names that the docker command uses.
+fn details(view: &View<'_>, service: &Service) -> Markup {
+    let (to, image) = (format!("/act/services/{}", service.id), service.spec.image());
+    let hidden = [("value", image.split('@').next().unwrap_or(image))];
+    let content = html! {
+        dl.facts {
+            (fact("Service", &service.spec.name))
+            (fact("Exact image", image))
+            @for (source, target) in Object::Service(service).mounts() { (fact(&format!("Mounted at {target}"), source)) }
+        }
+        @if view.may_deploy() { (Target(&to, &hidden).buttons(&format!("pull-{}", service.id), &[("image", "Update to the tag's newest image")])) }
+    };
+    fold(&format!("details-{}", service.id), "Details", content)
 }
 
 /// Links to routes and pages, and the other ports.
@@ -134,12 +148,11 @@ pub(super) fn update(view: &View<'_>, service: &Service) -> Markup {
             @if let Some(time) = failure.snapshots.iter().map(|one| one.time).min() {
                 @let others = failure.sharing_note(service.app(), &view.state.services);
                 @let means = format!("All changes to {} since {} are lost. The services stop meanwhile.{others}", failure.volumes().join(", "), view.time(time));
-                (Target(&to, &hidden).confirm(&format!("restore-{}", service.id), &means, ("restore", "Restore the data from before the update")))
+                (Target(&to, &hidden).confirm(&format!("restore-{}", service.id), &view.words(&means), ("restore", "Restore the data from before the update")))
             }
             (Target(&to, &hidden).buttons(&format!("dismiss-{}", service.id), &[("dismiss", "Keep the data, and clear the warning")]))
         } @else if let Some(newer) = updates.newer.as_ref().filter(|newer| newer.replaces == service.spec.image()) {
-            @let label = format!("Install the newer image {}", short_digest(&newer.digest));
-            (Target(&to, &[("digest", &newer.digest)]).buttons(&format!("install-{}", service.id), &[("install", &label)]))
+            (Target(&to, &[("digest", &newer.digest)]).buttons(&format!("install-{}", service.id), &[("install", "Install the newer image")]))
         }
     }
 }
@@ -188,7 +201,7 @@ pub(super) fn users(view: &View<'_>, volume: &str) -> Markup {
         @for app in &crate::app::all(view.state, view.host, view.now) {
             @for member in app.members.iter().filter(|member| member.object.uses(volume)) {
                 div.title id={ "user-" (member.row.id) } {
-                    div { b { (member.row.name) } (parts::state(member.row.level, &member.row.state)) }
+                    div { b { (title(view, member)) } (parts::state(member.row.level, &member.row.state)) }
                     @match member.object {
                         Object::Service(service) => (service_buttons(service, false)),
                         Object::Container(container) => (container_buttons(app, container)),
@@ -199,98 +212,31 @@ pub(super) fn users(view: &View<'_>, volume: &str) -> Markup {
     }
 }
 
-pub(super) fn settings(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Markup {
-    let (row, to) = (&member.row, format!("/act{}", member.object.path()));
-    let (target, id) = (Target(&to, &[]), |form: &str| format!("{form}-{}", row.id));
-    let image = |image: &str| {
-        let field = input("Image", "value").value(image.split('@').next().unwrap_or(image));
-        target.line(&id("image"), &field.required(), ("image", "Update"))
+/// The changes that are no part of the app's form: a member's removal, and a container's image.
+pub(super) fn changes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Markup {
+    let (name, to) = (title(view, member), format!("/act{}", member.object.path()));
+    let (target, id) = (Target(&to, &[]), |form: &str| format!("{form}-{}", member.row.id));
+    let label = match app.members.len() {
+        1 => format!("Remove {name}"),
+        _ if name == view.title(app.name) => format!("Remove only {name}'s main service"),
+        _ => format!("Remove only {name}"),
     };
-    let remove =
-        |means: &str| target.confirm(&id("remove"), means, ("remove", &format!("Remove {}", row.name)));
+    let remove = |means: &str| target.confirm(&id("remove"), means, ("remove", &label));
+    let Object::Container(container) = member.object else {
+        // A stack's last service goes with the stack.
+        return html! { @if !app.is_stack() || app.members.len() > 1 { (remove("The service's containers stop now. Its volumes stay.")) } };
+    };
+    let field = input("Image", "value").value(container.image.split('@').next().unwrap_or_default());
+    let image = target.line(&id("image"), &field.required(), ("image", "Update"));
     html! {
         section.card id=(id("settings")) {
-            h2 { (row.name) }
-            @match member.object {
-                Object::Service(service) => {
-                    (image(service.spec.image()))
-                    (service_settings(view, service, target))
-                    @if view.is_admin() && !member.object.mounts().is_empty() { (fold(&id("scope"), "Choose what is backed up …", backup_scope(service, target))) }
-                    // A stack's last service goes with the stack.
-                    @if !app.is_stack() || app.members.len() > 1 { (remove("The service's containers stop now. Its volumes stay.")) }
-                }
-                Object::Container(container) => {
-                    @if view.is_admin() {
-                        @if container.state != "dead" { (fold(&id("another"), "Change the image …", html! { p { (ANOTHER_IMAGE) } (image(&container.image)) })) }
-                        (remove("Data that the container has written outside its volumes is lost."))
-                    } @else {
-                        p.quiet { "Only an administrator can change a container." }
-                    }
-                }
-            }
-        }
-    }
-}
-
-fn service_settings(view: &View<'_>, service: &Service, target: Target<'_>) -> Markup {
-    let id = |form: &str| format!("{form}-{}", service.id);
-    let label = |name: &str| service.spec.labels.get(name).map_or("", String::as_str);
-    let container = service.spec.task_template.container_spec.as_ref();
-    let variables = container
-        .and_then(|container| container.env.as_deref())
-        .unwrap_or_default();
-    let text = variables.join("\n");
-    let route = input("Address", "value")
-        .value(label(spec::ROUTE_LABEL))
-        .example("photos.local");
-    let route = route
-        .hint("A name for the app's web page, with HTTPS. Add the port if it is not 80: photos.local:2283");
-    let environment = input("Environment variables, one per line", "value")
-        .kind("lines")
-        .value(&text)
-        .example("TZ=Europe/London");
-    html! {
-        // A second replica would write to the same files. Such an app is protected instead.
-        @if let Some(replicas) = service.spec.replicas().filter(|replicas| *replicas != 1 || spec::data_places(&service.spec).is_empty()) {
-            (target.line(&id("scale"), &input("Replicas", "value").kind("number").value(&replicas.to_string()).required(), ("scale", "Set")))
-        }
-        (target.line(&id("route"), &route, ("route", "Save")))
-        @if !label(spec::ROUTE_LABEL).is_empty() {
-            (target.line(&id("sign-in"), &select("Ask for the password for apps at this address", "value", &SIGN_IN, label(spec::SIGN_IN_LABEL).trim()), ("sign-in", "Save")))
+            h2 { (name) }
             @if view.is_admin() {
-                @let is_open = label(spec::owner_settings::REACH_LABEL) == "internet";
-                (target.line(&id("reach"), &check_box(&crate::port_notes::reach_label(&service.spec), "value", is_open), ("reach", "Save")))
+                @if container.state != "dead" { (fold(&id("another"), "Change the image …", html! { p { (ANOTHER_IMAGE) } (image) })) }
+                (remove("Data that the container has written outside its volumes is lost."))
+            } @else {
+                p.quiet { "Only an administrator can change a container." }
             }
         }
-        // One line cannot hold a value with line breaks.
-        @if !variables.iter().any(|variable| variable.contains(['\n', '\r'])) {
-            (target.line(&id("environment"), &environment, ("environment", "Save")))
-        }
-        (target.line(&id("updates"), &select("When its tag has a newer image", "value", &UPDATES, label(UPDATE_LABEL)), ("updates", "Save")))
     }
-}
-
-fn backup_scope(service: &Service, target: Target<'_>) -> Markup {
-    let container = service.spec.task_template.container_spec.as_ref();
-    let labels = container.and_then(|container| container.labels.as_ref());
-    let paths = |label: &str| {
-        labels
-            .and_then(|labels| labels.get(label))
-            .map(|paths| paths.trim().replace('\n', ", "))
-            .unwrap_or_default()
-    };
-    let (included, excluded) = (paths(spec::INCLUDE_LABEL), paths(spec::EXCLUDE_LABEL));
-    let include = input("Folders of the board to include", "include")
-        .value(&included)
-        .example("/photos, /scans")
-        .hint("Their paths in the app. A restore of the app replaces their files too.");
-    let exclude = input("Paths to leave out", "exclude")
-        .value(&excluded)
-        .example("/data/cache/*")
-        .hint("A restore leaves these files as they are. They are lost with their disk.");
-    target.fields(
-        &format!("backup-scope-{}", service.id),
-        html! { (include) (exclude) },
-        ("backup-scope", "Apply"),
-    )
 }

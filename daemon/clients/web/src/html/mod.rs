@@ -7,6 +7,7 @@ mod addresses;
 mod alerts;
 mod app;
 pub(crate) mod app_data;
+pub(crate) mod app_settings;
 mod apps;
 mod backups;
 mod boards;
