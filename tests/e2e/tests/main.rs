@@ -79,6 +79,7 @@ mod page_bad_days;
 mod page_files;
 mod page_first_minutes;
 mod page_hardware;
+mod page_icons;
 mod page_lost;
 mod page_roles;
 mod page_settings;

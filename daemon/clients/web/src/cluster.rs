@@ -144,6 +144,7 @@ impl ClusterState {
 pub(crate) struct Observer {
     engine: ApiClient,
     last: Mutex<Option<Look>>,
+    names: parking_lot::Mutex<Names>,
     /// The number of changes that were made by the page itself.
     changes: AtomicUsize,
 }
@@ -163,6 +164,7 @@ impl Observer {
         Self {
             engine: engine.with_role(AccessRole::View),
             last: Mutex::default(),
+            names: parking_lot::Mutex::default(),
             changes: AtomicUsize::default(),
         }
     }
@@ -175,6 +177,11 @@ impl Observer {
     /// The number of changes made through the page.
     pub fn changes(&self) -> usize {
         self.changes.load(Relaxed)
+    }
+
+    /// The names at the last look, without waiting for the next.
+    pub fn names(&self) -> Names {
+        self.names.lock().clone()
     }
 
     /// The cluster now, or a moment ago.
@@ -192,8 +199,8 @@ impl Observer {
         };
         let known = last.as_ref().map(|look| &look.state.containers[..]);
         let mut state = self.look(&reports, known.unwrap_or_default()).await;
-        let names = last.as_ref().map(|look| look.state.names.clone());
-        state.names = names.unwrap_or_default().updated(&self.engine, &state).await;
+        state.names = self.names().updated(&self.engine, &state).await;
+        self.names.lock().clone_from(&state.names);
         let state = Arc::new(state);
         *last = Some(Look {
             at: Instant::now(),

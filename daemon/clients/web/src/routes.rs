@@ -47,6 +47,16 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(600);
 const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The largest form of an action, in bytes: an app's files, with every byte escaped.
 const MAX_ACTION: usize = 3 * apps::MAX_SOURCE;
+/// The actions whose messages name apps, services or volumes. The names of files, secrets and boards must stay as they are.
+const ABOUT_APPS: [&str; 7] = [
+    STACK,
+    "/act/apps",
+    "/act/containers",
+    "/act/git",
+    "/act/services",
+    "/act/storage",
+    "/act/updates",
+];
 
 /// The page, as a client of the Engine API's router. Requests must carry their source address ([`ConnectInfo`]).
 ///
@@ -233,6 +243,9 @@ async fn act(State(page): State<Arc<Page>>, request: Request) -> Result<Reply, R
             .await
             .map_err(Error::internal)?,
     );
+    // Read first, since the action may remove its app.
+    let is_about_app = ABOUT_APPS.iter().any(|start| path.starts_with(start));
+    let names = is_about_app.then(|| page.observer.names());
     let context = Context::new(page, role);
     // Spawned, so that the action completes if the browser disconnects.
     let done = tokio::spawn(async move {
@@ -241,7 +254,11 @@ async fn act(State(page): State<Arc<Page>>, request: Request) -> Result<Reply, R
         context.page.observer.note_change();
         done
     });
-    done.await.map_err(Error::internal)?
+    Ok(match (done.await.map_err(Error::internal)??, names) {
+        (Reply::Said(message), Some(names)) => Reply::Said(names.words(&message)),
+        (Reply::Go(message, place), Some(names)) => Reply::Go(names.words(&message), place),
+        (reply, _) => reply,
+    })
 }
 
 /// Sets or removes the floating address.

@@ -57,7 +57,7 @@ fn removed(view: &View<'_>) -> Markup {
         ul.rows {
             @for name in &names {
                 li.row {
-                    div { a href=(link(&["apps", name, "file"])) { (name) } }
+                    div { a href=(link(&["apps", name, "file"])) { (view.title(name)) } }
                     (Target("/act/apps", &[("name", name)]).confirm(&format!("forget-{name}"), means, ("forget", "Forget")))
                 }
             }

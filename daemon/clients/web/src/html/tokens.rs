@@ -36,7 +36,7 @@ fn row(view: &View<'_>, token: &Token) -> Markup {
         li.row {
             div {
                 h3 { (token.name) }
-                p.quiet { (token.app.as_deref().unwrap_or("all apps")) " · created " (view.time(token.created)) }
+                p.quiet { (token.app.as_deref().map_or("all apps", |app| view.title(app))) " · created " (view.time(token.created)) }
             }
             (Target(TO, &[("name", &token.name)]).confirm(&id, "Programs with this token lose their access at once.", ("revoke-token", "Revoke")))
         }
