@@ -47,7 +47,7 @@ const TASKS: [(&str, usize, Task); 20] = [
     ("see and edit an app's file", 4, edit_the_file),
     ("go back to a version", 4, go_back),
     ("change a variable", 3, change_a_variable),
-    ("see memory and processor", 0, see_usage),
+    ("see memory and processor", 1, see_usage),
     ("give an app a name with HTTPS", 4, name_an_app),
     ("see volumes and sizes", 1, see_volumes),
     ("replicate a volume", 4, replicate),
@@ -223,9 +223,10 @@ fn change_a_variable(owner: &mut Owner<'_>) -> Result<()> {
 }
 
 fn see_usage(owner: &mut Owner<'_>) -> Result<()> {
-    let is_shown = r"['#app-blog', '#app-photos'].every((app) => /[1-9]\d* [kM]B memory · \d+\s% CPU/.test(document.querySelector(app).innerText))";
-    owner.browser.until(is_shown)?;
-    audit(&mut owner.browser, "apps")
+    audit(&mut owner.browser, "apps")?;
+    owner.browser.click("#pool")?;
+    let is_shown = r"['blog', 'photos'].every((app) => /[1-9]\d* [kM]B.*\d+\s%/s.test(document.querySelector(`#app-usage tr:has([href*=${app}])`)?.innerText))";
+    owner.browser.until(is_shown)
 }
 
 /// One click is for a name that not all systems could resolve.

@@ -22,6 +22,7 @@ const STYLES: &str = concat!(
     include_str!("assets/styles/cards.css"),
     include_str!("assets/styles/readings.css"),
     include_str!("assets/styles/cluster.css"),
+    include_str!("assets/styles/launcher.css"),
     include_str!("assets/styles/code.css"),
     include_str!("assets/styles/files.css"),
     include_str!("assets/styles/remedies.css"),
@@ -30,9 +31,14 @@ const STYLES: &str = concat!(
 );
 
 /// The paths of the page's files, their types and their texts. The page loads the last script when a shell is opened.
-pub(crate) const FILES: [(&str, &str, &str); 16] = [
+pub(crate) const FILES: [(&str, &str, &str); 21] = [
     ("/page.css", "text/css; charset=utf-8", STYLES),
     ("/icon.svg", SVG, include_str!("assets/icon.svg")),
+    ("/board.svg", SVG, include_str!("assets/board.svg")),
+    ("/pc.svg", SVG, include_str!("assets/pc.svg")),
+    ("/vine.svg", SVG, include_str!("assets/vine.svg")),
+    ("/glide.js", SCRIPT, include_str!("assets/glide.js")),
+    ("/notes.js", SCRIPT, include_str!("assets/notes.js")),
     ("/page.js", SCRIPT, include_str!("assets/page.js")),
     ("/editor.js", SCRIPT, include_str!("assets/editor.js")),
     ("/edits.js", SCRIPT, include_str!("assets/edits.js")),

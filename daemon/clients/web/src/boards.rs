@@ -1,6 +1,7 @@
 //! A board, as the page shows it. Pure.
 
 use crate::conditions;
+use management::BoardFigures;
 use model::{
     Availability, BoardReport, BoardState, Condition, Node, NodeState, Reachability, SubjectKind, UPDATING,
 };
@@ -41,6 +42,8 @@ pub(crate) struct Board {
     /// Its state in a word or two.
     pub state: &'static str,
     pub gauges: Vec<Gauge>,
+    /// True of a PC, which is drawn with a case.
+    pub is_pc: bool,
 }
 
 /// A reading, with its warning and critical thresholds.
@@ -56,7 +59,26 @@ pub(crate) struct Gauge {
     pub amount: String,
 }
 
+impl Gauge {
+    fn percent(name: &'static str, value: f64, amount: String) -> Self {
+        Self {
+            name,
+            value,
+            unit: "%",
+            high: 80.0,
+            too_high: 92.0,
+            most: 100.0,
+            amount,
+        }
+    }
+}
+
 impl Board {
+    /// True if the board does not answer, and no update explains that. No other state is bad.
+    pub fn is_offline(&self) -> bool {
+        self.level == Level::Bad
+    }
+
     /// A member of the cluster, and what it reports if it answers. `all`: the cluster's conditions.
     pub fn of_node(node: &Node, report: Option<&BoardReport>, all: &[Condition]) -> Self {
         let own = conditions::about(all, SubjectKind::Board, node.id.as_str());
@@ -69,11 +91,15 @@ impl Board {
             None => "worker",
         };
         let cut_off = manager.is_some_and(|manager| manager.reachability == Reachability::Unreachable);
+        // An offline board has no report, but keeps its label.
+        let has_model =
+            model_of(report).is_some() || node.description.engine_label("bramble.model").is_some();
         let mut board = Self {
             id: node.id.to_string(),
             name: node.description.hostname.clone(),
             about: model_of(report).into_iter().chain([part.to_owned()]).collect(),
             gauges: report.map(gauges).unwrap_or_default(),
+            is_pc: node.description.platform.normal().1 == "amd64" && !has_model,
             ..Self::default()
         };
         if node.spec.labels.contains_key(UPDATING) {
@@ -112,6 +138,7 @@ impl Board {
             level,
             state,
             gauges: gauges(report),
+            ..Self::default()
         }
     }
 }
@@ -130,6 +157,31 @@ pub(crate) fn size(bytes: u64) -> String {
     }
 }
 
+/// A part in whole percent, at most 100; none of an unknown total.
+pub(crate) fn share(part: u64, total: u64) -> Option<f64> {
+    (total > 0).then(|| (100.0 * part.min(total) as f64 / total as f64).round())
+}
+
+/// A board's memory, processor and disk. Of its card and its data disks, the fuller counts.
+pub(crate) fn load(figures: BoardFigures) -> Vec<Gauge> {
+    let disks = [
+        (figures.disk_total, figures.disk_free),
+        (figures.data_disks_total, figures.data_disks_free),
+    ];
+    let disks = disks
+        .into_iter()
+        .filter_map(|(total, free)| share(total.saturating_sub(free), total));
+    let shares = [
+        ("Memory", share(figures.memory_used, figures.memory_total)),
+        ("CPU", share(figures.millicores, figures.millicores_total)),
+        ("Disk", disks.reduce(f64::max)),
+    ];
+    shares
+        .into_iter()
+        .filter_map(|(name, value)| Some(Gauge::percent(name, value?, String::new())))
+        .collect()
+}
+
 /// A board's readings, as far as it has them.
 pub(crate) fn gauges(report: &BoardReport) -> Vec<Gauge> {
     let number = |name: &str| report.readings.get(name).and_then(serde_json::Value::as_f64);
@@ -142,15 +194,6 @@ pub(crate) fn gauges(report: &BoardReport) -> Vec<Gauge> {
             100.0 * used as f64 / total as f64,
             format!("{} of {}", size(used), size(total)),
         ))
-    };
-    let percent = |name, (value, amount)| Gauge {
-        name,
-        value,
-        unit: "%",
-        high: 80.0,
-        too_high: 92.0,
-        most: 100.0,
-        amount,
     };
     let hot = number("HotFromCelsius").unwrap_or(80.0);
     let temperature = number("TemperatureCelsius").map(|value| Gauge {
@@ -173,8 +216,8 @@ pub(crate) fn gauges(report: &BoardReport) -> Vec<Gauge> {
     };
     let data = used("DataFreeBytes", "DataTotalBytes");
     let shares = [
-        memory.map(|value| percent("Memory", value)),
-        data.map(|value| percent(medium, value)),
+        memory.map(|(value, amount)| Gauge::percent("Memory", value, amount)),
+        data.map(|(value, amount)| Gauge::percent(medium, value, amount)),
     ];
     temperature
         .into_iter()
@@ -212,6 +255,24 @@ mod tests {
             }),
             ..Node::default()
         }
+    }
+
+    #[test]
+    fn the_load_is_a_share_of_the_whole_board_and_an_empty_disk_hides_no_full_card() {
+        let figures = BoardFigures {
+            memory_total: 100,
+            memory_used: 120,
+            millicores_total: 4000,
+            millicores: 1000,
+            disk_total: 100,
+            disk_free: 5,
+            data_disks_total: 9000,
+            data_disks_free: 9000,
+            ..BoardFigures::default()
+        };
+        let values: Vec<f64> = load(figures).iter().map(|gauge| gauge.value).collect();
+        assert_eq!(values, [100.0, 25.0, 95.0]);
+        assert!(load(BoardFigures::default()).is_empty());
     }
 
     #[test]

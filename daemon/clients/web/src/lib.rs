@@ -24,6 +24,7 @@ mod downloads;
 mod failure;
 mod form;
 mod guard;
+mod headline;
 mod html;
 mod icons;
 mod image;
@@ -47,6 +48,7 @@ mod start;
 mod tasks;
 mod update;
 mod view;
+mod whereabouts;
 
 pub use access::Settings;
 pub use credentials::Credentials;

@@ -2,7 +2,9 @@
 
 import "./files.js";
 import "./forms.js";
+import "./glide.js";
 import "./icons.js";
+import "./notes.js";
 import "./pulls.js";
 import "./trust.js";
 import { closest, one } from "./elements.js";

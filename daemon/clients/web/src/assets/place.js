@@ -1,6 +1,6 @@
 // The place that is shown: its address, its drafts, its logs and shells, and messages.
 
-import { all, closest, one } from "./elements.js";
+import { all, one } from "./elements.js";
 import { followLog } from "./log.js";
 import { morph } from "./morph.js";
 
@@ -10,8 +10,6 @@ const SEEN = 20_000;
 const PAUSE = 150;
 /** Forms that the user has edited, or that wait for their answer. */
 const DRAFT = "form[data-edited], form:has(:disabled)";
-/** The name in localStorage of the choice to hide the first steps. */
-const NO_STEPS = "no-steps";
 
 export const page = one(document, "#page", HTMLElement);
 const said = one(document, "#said", HTMLElement);
@@ -158,13 +156,6 @@ addEventListener("hashchange", () => {
     page.querySelector("main")?.setAttribute("aria-busy", "true");
     if (said.matches(".bad")) said.hidden = true;
 });
-
-page.addEventListener("click", (event) => {
-    if (!closest(event, "[data-act=hide-steps]")) return;
-    localStorage.setItem(NO_STEPS, "1");
-    document.body.classList.add(NO_STEPS);
-});
-document.body.classList.toggle(NO_STEPS, localStorage.getItem(NO_STEPS) !== null);
 
 addEventListener("beforeunload", (event) => {
     if ([page, ...drafts.values()].some((place) => place.querySelector(":is(#editor, #text, .tracked)[data-edited]"))) event.preventDefault();

@@ -2,7 +2,7 @@
 
 use super::forms::{Target, input};
 use super::parts::{self, count, fact, fold, head};
-use super::{conditions, graph, new_board, usage};
+use super::{computer, conditions, graph, new_board, usage};
 use crate::app::App;
 use crate::boards::{Board, Gauge, Level};
 use crate::cluster::ClusterState;
@@ -36,7 +36,8 @@ pub(super) fn all(state: &ClusterState) -> Vec<Board> {
 pub(super) fn place(view: &View<'_>, apps: &[App<'_>], rest: &[&str]) -> Option<Markup> {
     let node = |id: &str| view.state.nodes.iter().find(|node| node.id.as_str() == id);
     Some(match rest {
-        [] => list(view),
+        [] => list(view, apps, Period::Day),
+        ["past", period] => list(view, apps, period.parse().ok()?),
         ["add"] => new_board::place(view),
         ["takeover"] if view.is_admin() => takeover(view),
         ["usage"] => usage::place(view),
@@ -46,7 +47,13 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], rest: &[&str]) -> Option<
     })
 }
 
-fn list(view: &View<'_>) -> Markup {
+fn list(view: &View<'_>, apps: &[App<'_>], period: Period) -> Markup {
+    let history = view
+        .state
+        .silence
+        .is_none()
+        .then(|| graph::history(view, None, None, period))
+        .and_then(Result::ok);
     let buttons = html! {
         div.buttons {
             @if view.is_admin() && view.state.has_images() { a.button href="#/boards/update" { "Check for updates" } }
@@ -56,10 +63,16 @@ fn list(view: &View<'_>) -> Markup {
     };
     html! {
         (head("Boards", None, buttons))
-        @if view.state.silence.is_some() { (super::no_quorum::note(view)) }
+        @if view.state.silence.is_some() { (super::no_quorum::note(view)) } @else {
+            (computer::picture(view, apps, &view.call(api::apps(None)).unwrap_or_default()))
+        }
         (conditions::section(view, "attention", true, &|condition| condition.subject.kind == SubjectKind::Board))
-        ul.cards #boards {
-            @for board in all(view.state) {
+        @if let Some(history) = &history {
+            (graph::periods(&["boards", "past"], period))
+            @for warning in &history.warnings { p.quiet { (warning) } }
+        }
+        ul #boards {
+            @for (number, board) in all(view.state).into_iter().enumerate() {
                 li.card.board id={ "board-" (board.id) } {
                     div {
                         div.title {
@@ -69,6 +82,7 @@ fn list(view: &View<'_>) -> Markup {
                         p.quiet { (board.about.join(" · ")) }
                     }
                     (gauges(&board.gauges))
+                    @if let Some(history) = history.as_ref().filter(|_| number < computer::MAX_BOARDS) { (graph::of_board(history, &board.name, period)) }
                 }
             }
         }
@@ -126,7 +140,7 @@ fn board(view: &View<'_>, apps: &[App<'_>], node: &Node, period: Period) -> Mark
             (gauges(&board.gauges))
             dl.facts {
                 (fact("Board", &board.about.join(" · ")))
-                @if !here.is_empty() { div { dt { "Apps" } dd.ports { @for name in here { a href=(link(&["apps", name])) { (apps::ready::title(name)) } } } } }
+                @if !here.is_empty() { div { dt { "Apps" } dd.ports { @for name in here { a href=(link(&["apps", name])) { (view.title(name)) } } } } }
                 @if let Some(cores) = cores { (fact("Processor", &count(cores, "core"))) }
                 @for gauge in board.gauges.iter().filter(|gauge| !gauge.amount.is_empty()) { (fact(gauge.name, &format!("{} used", gauge.amount))) }
                 @if let Some(address) = &node.status.addr { (fact("Address", address)) }
@@ -188,7 +202,7 @@ fn takeover(view: &View<'_>) -> Markup {
                     }
                     label.tick #pledge { input type="checkbox" required; (status.pledge()) " It is switched off." }
                 };
-                (Target("/act/boards", &[]).fields("takeover", fields, ("take-over", "Take over")))
+                (Target("/act/boards", &[]).question("takeover", fields, ("take-over", "Take over")))
             }
             Err(note) => (note),
         }

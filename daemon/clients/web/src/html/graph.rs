@@ -9,6 +9,9 @@ use model::usage_history::{Measure, Period, Series, SeriesKind, UsageHistory};
 
 /// The height of a graph, in the units of its `viewBox`.
 const HEIGHT: u64 = 100;
+/// An area ends below the graph, which hides its lower outline.
+const FLOOR: u64 = HEIGHT + 5;
+const NO_FIGURES: &str = "No figures yet. They are recorded every five minutes.";
 
 /// The graphs of a period, below links to the other periods. `base`: the place's address without its period.
 pub(super) fn past(
@@ -18,15 +21,13 @@ pub(super) fn past(
     period: Period,
 ) -> Markup {
     let [board, app] = [SeriesKind::Board, SeriesKind::App].map(|wanted| (kind == wanted).then_some(name));
-    let query = Query::Slow(api::usage_history(Some(period.as_str()), board, app).uri);
-    let periods = Period::ALL.map(|period| (period.as_str(), length(period)));
     let content = html! {
-        div.chips { (tabs("Period", base, &periods, period.as_str())) }
-        @match view.get::<UsageHistory>(query) {
+        (periods(base, period))
+        @match history(view, board, app, period) {
             Ok(history) => {
                 @for warning in &history.warnings { p.note { (warning) } }
                 @if history.series.is_empty() {
-                    p.none { "No figures yet. They are recorded every five minutes." }
+                    p.none { (NO_FIGURES) }
                 } @else {
                     div.card.graphs { @for series in &history.series { (graph(series, period)) } }
                 }
@@ -35,6 +36,39 @@ pub(super) fn past(
         }
     };
     section("past", "Past usage", content)
+}
+
+/// The figures of a board or an app; without either, those of all.
+pub(super) fn history(
+    view: &View<'_>,
+    board: Option<&str>,
+    app: Option<&str>,
+    period: Period,
+) -> Result<UsageHistory, Markup> {
+    view.get(Query::Slow(
+        api::usage_history(Some(period.as_str()), board, app).uri,
+    ))
+}
+
+/// Links to the periods below `base`.
+pub(super) fn periods(base: &[&str], current: Period) -> Markup {
+    let all = Period::ALL.map(|period| (period.as_str(), length(period)));
+    html! { div.chips { (tabs("Period", base, &all, current.as_str())) } }
+}
+
+/// One board's graphs, from the figures of all.
+pub(super) fn of_board(history: &UsageHistory, name: &str, period: Period) -> Markup {
+    let own: Vec<&Series> = history
+        .series
+        .iter()
+        .filter(|series| series.key.kind == SeriesKind::Board && series.key.name == name)
+        .collect();
+    html! {
+        div.graphs {
+            @for series in &own { (graph(series, period)) }
+            @if own.is_empty() { p.quiet { (NO_FIGURES) } }
+        }
+    }
 }
 
 fn length(period: Period) -> &'static str {
@@ -58,28 +92,47 @@ fn graph(series: &Series, period: Period) -> Markup {
         series.values.iter().flatten().copied().min().unwrap_or(0),
         series.peak().unwrap_or(0),
     );
-    let [low, high] = [lowest, peak].map(|value| measure.in_words(value));
+    // A board's percentages elsewhere are of all its cores, whose number the history lacks.
+    let is_in_cores = measure == Measure::Processor && series.key.kind == SeriesKind::Board;
+    let [low, high] = [lowest, peak].map(|value| {
+        if is_in_cores {
+            format!("{:.1}", value as f64 / 1000.0)
+        } else {
+            measure.in_words(value)
+        }
+    });
     html! {
-        figure {
-            figcaption { (name) span { @if low != high { (low) " to " } (high) } }
+        figure data-measure=(name) {
+            figcaption { (name) span { @if low != high { (low) " to " } (high) @if is_in_cores { " cores" } } }
             svg viewBox={ "0 0 " (series.values.len()) " " (HEIGHT) } preserveAspectRatio="none" aria-hidden="true" {
-                path d=(line(&series.values, peak.saturating_add(peak / 10).max(least_scale))) {}
+                path d=(area(&series.values, peak.saturating_add(peak / 10).max(least_scale))) {}
             }
             p.axis aria-hidden="true" { span { (length(period)) " ago" } span { "now" } }
         }
     }
 }
 
-/// An SVG path with a level stroke for each step, so that a value between two gaps is visible too. `scale` is the value at the top.
-fn line(values: &[Option<u64>], scale: u64) -> String {
-    let stroke = |step: usize| {
-        let y = HEIGHT.saturating_sub(values[step]?.saturating_mul(HEIGHT) / scale);
-        Some(match values[..step].last() {
-            Some(Some(_)) => format!("V{y}h1"),
-            _ => format!("M{step} {y}h1"),
-        })
-    };
-    (0..values.len()).filter_map(stroke).collect()
+/// An SVG path with an area for each run of values. A step has a width, so that a value between two gaps is visible too. `scale` is the value at the top.
+fn area(values: &[Option<u64>], scale: u64) -> String {
+    let (mut path, mut start) = (String::new(), 0);
+    for run in values.chunk_by(|one, next| one.is_some() == next.is_some()) {
+        let heights: Vec<u64> = run
+            .iter()
+            .flatten()
+            .map(|value| HEIGHT.saturating_sub(value.saturating_mul(HEIGHT) / scale))
+            .collect();
+        if !heights.is_empty() {
+            path += &format!("M{start} {FLOOR}");
+            path.extend(
+                heights
+                    .chunk_by(|one, next| one == next)
+                    .map(|level| format!("V{}h{}", level[0], level.len())),
+            );
+            path += &format!("V{FLOOR}");
+        }
+        start += run.len();
+    }
+    path
 }
 
 #[cfg(test)]
@@ -89,9 +142,9 @@ mod tests {
     #[test]
     fn a_gap_is_not_drawn() {
         assert_eq!(
-            line(&[Some(80), Some(120), None, Some(100)], 200),
-            "M0 60h1V40h1M3 50h1"
+            area(&[Some(80), Some(80), Some(120), None, Some(100)], 200),
+            "M0 105V60h2V40h1V105M4 105V50h1V105"
         );
-        assert_eq!(line(&[None, None], 200), "");
+        assert_eq!(area(&[None, None], 200), "");
     }
 }

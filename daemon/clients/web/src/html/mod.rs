@@ -12,6 +12,7 @@ mod apps;
 mod backups;
 mod boards;
 mod catalog;
+mod computer;
 mod conditions;
 pub(crate) mod devices;
 mod difference;
@@ -27,6 +28,7 @@ mod import;
 mod member;
 mod new_board;
 mod no_quorum;
+mod notes;
 mod parts;
 pub(crate) mod put_back;
 mod remedies;
@@ -48,8 +50,9 @@ pub(crate) mod whole_app;
 
 pub(crate) use shell::shell;
 
+use crate::app::App;
 use crate::place::{link, segments};
-use crate::rows::{Row, in_url};
+use crate::rows::in_url;
 use crate::update::Progress;
 use crate::view::View;
 use maud::{Markup, html};
@@ -120,13 +123,8 @@ pub(crate) fn place(view: &View<'_>, address: &str, update: Option<&Progress>) -
         "trust" => "settings",
         other => other,
     };
-    let rows: Vec<Row> = apps
-        .iter()
-        .flat_map(|app| &app.members)
-        .map(|member| member.row.clone())
-        .collect();
     html! {
-        (header(view, &rows))
+        (header(view, &apps))
         (navigation(section))
         main {
             @match content {
@@ -137,7 +135,7 @@ pub(crate) fn place(view: &View<'_>, address: &str, update: Option<&Progress>) -
     }
 }
 
-fn header(view: &View<'_>, rows: &[Row]) -> Markup {
+fn header(view: &View<'_>, apps: &[App<'_>]) -> Markup {
     let state = view.state;
     let is_other = |node: &&model::Node| {
         node.status.state == NodeState::Ready && Some(node.id.as_str()) != state.own.node_id.as_deref()
@@ -150,7 +148,7 @@ fn header(view: &View<'_>, rows: &[Row]) -> Markup {
         header.top {
             img src="/icon.svg" alt="";
             b { (state.own.cluster.as_deref().unwrap_or(&state.own.name)) }
-            (summary::summary(state.silence.is_some(), &state.conditions, &boards::all(state), &[rows]))
+            (summary::summary(state.silence.is_some(), summary::concern(view, apps), state.nodes.len()))
             @if !view.is_admin() { span.quiet { "Role: " (view.role) } }
             button.plain type="button" data-act="sign-out" { "Sign out" }
             // Shown only while this board does not answer.

@@ -1,10 +1,10 @@
 //! The cluster without a quorum: the boards that are off, and the apps as they were last known.
 
-use super::parts::{icon, section};
+use super::icon;
+use super::parts::section;
 use crate::addresses;
 use crate::rows::Port;
 use crate::view::{View, unavailable};
-use apps::ready::title;
 use management::api;
 use maud::{Markup, html};
 use model::{KnownApp, LastKnown};
@@ -51,7 +51,7 @@ pub(super) fn last_apps(view: &View<'_>) -> Markup {
     else {
         return html! {};
     };
-    let cards = html! { ul.cards { @for app in &known.apps { (card(view, app, &known.missing)) } } };
+    let cards = html! { ul.launcher { @for app in &known.apps { (card(view, app, &known.missing)) } } };
     section("last-known", "Apps, as last known", cards)
 }
 
@@ -66,15 +66,13 @@ fn card(view: &View<'_>, app: &KnownApp, missing: &[String]) -> Markup {
     });
     let is_off = app.boards.iter().all(|board| missing.contains(board));
     html! {
-        li.card.app id={ "app-" (app.name) } {
-            (icon(&app.name))
-            div {
-                h3 { (title(&app.name)) }
-                p.quiet {
-                    @if app.boards.is_empty() { "Stopped" } @else { "On " (app.boards.join(", ")) @if is_off { ", offline" } }
-                }
+        li.card id={ "app-" (app.name) } {
+            (icon::app(view, &app.name))
+            h3 { (view.title(&app.name)) }
+            p.quiet {
+                @if app.boards.is_empty() { "Stopped" } @else { "On " (app.boards.join(", ")) @if is_off { ", offline" } }
             }
-            @if let Some(url) = url.filter(|_| !is_off) { (super::apps::open_link(&app.name, &url)) }
+            @if let Some(url) = url.filter(|_| !is_off) { (super::apps::open_link(view.title(&app.name), &url)) }
         }
     }
 }

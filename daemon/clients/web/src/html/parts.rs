@@ -1,8 +1,7 @@
 //! Pieces that all places are made of.
 
 use crate::boards::Level;
-use crate::place::{escape, link};
-use management::catalog::OWN_STORE;
+use crate::place::link;
 use maud::{Markup, html};
 
 /// The head of a place: the link and name of the place above, its title, and its main buttons.
@@ -42,27 +41,6 @@ pub(super) fn fact(name: &str, value: &str) -> Markup {
 /// Content that is shown on request.
 pub(super) fn fold(id: &str, summary: &str, content: Markup) -> Markup {
     html! { details.fold id=(id) { summary { (summary) } div { (content) } } }
-}
-
-/// The icon of the ready app with this name, or else the name's first letter.
-pub(super) fn icon(name: &str) -> Markup {
-    icon_of("", name)
-}
-
-/// The icon of an app of a store, which is empty for the built-in catalog. `assets/icons.js` replaces the letter.
-pub(super) fn icon_of(store: &str, name: &str) -> Markup {
-    let hue = name.bytes().map(usize::from).sum::<usize>() % 5;
-    let path = (!store.is_empty()).then(|| format!("/stores/{}/icons/{}", escape(store), escape(name)));
-    html! {
-        @if ["", OWN_STORE].contains(&store) && ::apps::ready::icon(name).is_some() {
-            img.icon src={ "/icons/" (escape(name)) } alt="";
-        } @else {
-            // With an ID, a redraw never gives a loaded icon to another app.
-            span class={ "icon hue" (hue) } id=[path.as_deref()] data-icon=[path.as_deref()] data-own[path.is_some()] aria-hidden="true" {
-                (name.chars().next().unwrap_or(' '))
-            }
-        }
-    }
 }
 
 /// The texts that are not empty, in one line.

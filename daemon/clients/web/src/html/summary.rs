@@ -1,22 +1,54 @@
 //! The cluster's health in a few words.
 
+use crate::app::App;
 use crate::boards::{Board, Level};
 use crate::conditions::level;
 use crate::rows::Row;
+use crate::view::View;
 use maud::{Markup, html};
 use model::Condition;
 use std::collections::BTreeSet;
 
-/// A link to what needs attention, or a note that everything is healthy. `is_silent`: the cluster is unreachable.
-pub(super) fn summary(
-    is_silent: bool,
+/// The things that need attention in a few words, and the place that shows the first.
+pub(super) struct Concern {
+    pub level: Level,
+    pub text: String,
+    place: String,
+}
+
+/// A link to what needs attention, or a note that all boards are healthy. `is_silent`: the cluster is unreachable.
+pub(super) fn summary(is_silent: bool, concern: Option<Concern>, boards: usize) -> Markup {
+    match concern {
+        _ if is_silent => state(Level::Warm, &html! { "The cluster does not answer" }),
+        Some(Concern { level, text, place }) => state(level, &html! { a href=(place) { (text) } }),
+        None => state(
+            Level::Well,
+            &html! { (super::parts::count(boards, "board")) ", all healthy" },
+        ),
+    }
+}
+
+/// None if all is well.
+pub(super) fn concern(view: &View<'_>, apps: &[App<'_>]) -> Option<Concern> {
+    let rows: Vec<&Row> = apps
+        .iter()
+        .flat_map(|app| &app.members)
+        .map(|member| &member.row)
+        .collect();
+    concern_of(
+        &view.state.conditions,
+        &super::boards::all(view.state),
+        &rows,
+        |name| view.words(name),
+    )
+}
+
+fn concern_of(
     conditions: &[Condition],
     boards: &[Board],
-    rows: &[&[Row]],
-) -> Markup {
-    if is_silent {
-        return state(Level::Warm, &html! { "The cluster does not answer" });
-    }
+    rows: &[&Row],
+    words: impl Fn(&str) -> String,
+) -> Option<Concern> {
     let of_conditions = conditions.iter().map(|condition| {
         let name = super::conditions::name(condition);
         (level(condition), name, "#/apps".to_owned(), &condition.subject.id)
@@ -25,8 +57,9 @@ pub(super) fn summary(
     let of_boards = boards
         .iter()
         .map(|board| (board.level, board.name.clone(), "#/boards".to_owned(), &board.id));
-    let rows = rows.iter().copied().flatten();
-    let of_rows = rows.map(|row| (row.level, row.name.clone(), "#/apps".to_owned(), &row.id));
+    let of_rows = rows
+        .iter()
+        .map(|row| (row.level, row.name.clone(), "#/apps".to_owned(), &row.id));
     let mut unwell: Vec<_> = of_conditions.chain(of_boards).chain(of_rows).collect();
     unwell.retain(|(level, ..)| matches!(level, Level::Warm | Level::Bad));
     let is_bad = unwell.iter().any(|(level, ..)| *level == Level::Bad);
@@ -38,19 +71,18 @@ pub(super) fn summary(
             (*id).clone()
         })
     });
-    let Some((_, name, place, _)) = unwell.first() else {
-        let count = boards.len();
-        return state(
-            Level::Well,
-            &html! { (count) @if count == 1 { " board" } @else { " boards" } ", all healthy" },
-        );
-    };
+    let (_, name, place, _) = unwell.first()?;
+    let name = words(name);
     let level = if is_bad { Level::Bad } else { Level::Warm };
     let text = match unwell.len() - 1 {
         0 => format!("{name} needs attention"),
         more => format!("{name} and {more} more need attention"),
     };
-    state(level, &html! { a href=(place) { (text) } })
+    Some(Concern {
+        level,
+        text,
+        place: place.clone(),
+    })
 }
 
 fn state(level: Level, text: &Markup) -> Markup {
@@ -106,7 +138,13 @@ mod tests {
                 "<a href=\"#/apps\">web and 2 more need attention</a>",
             ),
         ] {
-            let shown = summary(false, &[], &boards, &[&services, &containers]).into_string();
+            let rows: Vec<&Row> = services.iter().chain(&containers).collect();
+            let shown = summary(
+                false,
+                concern_of(&[], &boards, &rows, str::to_owned),
+                boards.len(),
+            )
+            .into_string();
             let expected = format!("<p class=\"state {class}\" role=\"status\">{text}</p>");
             assert_eq!(shown, expected);
         }
@@ -119,7 +157,12 @@ mod tests {
             let conditions = kinds
                 .iter()
                 .map(|kind| Condition::new(*kind, "").about(Subject::backups()));
-            summary(false, &conditions.collect::<Vec<_>>(), &[Board::default()], &[]).into_string()
+            summary(
+                false,
+                concern_of(&conditions.collect::<Vec<_>>(), &[], &[], str::to_owned),
+                1,
+            )
+            .into_string()
         };
         assert!(shown(&[ConditionKind::NoBackup]).contains("all healthy"));
         let failed = shown(&[ConditionKind::BackupFailed, ConditionKind::BackupOverdue]);
@@ -131,11 +174,7 @@ mod tests {
 
     #[test]
     fn a_cluster_that_does_not_answer_is_not_well() {
-        let board = Board {
-            level: Level::Well,
-            ..Board::default()
-        };
-        let shown = summary(true, &[], &[board], &[]).into_string();
+        let shown = summary(true, None, 1).into_string();
         assert!(shown.contains("state warm") && !shown.contains("well"), "{shown}");
     }
 }

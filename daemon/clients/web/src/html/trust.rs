@@ -63,9 +63,9 @@ const DEVICES: [(&str, &str, &[&str]); 6] = [
 /// Hidden until the script finds that this browser would warn.
 pub(super) fn note() -> Markup {
     html! {
-        div.note #untrusted hidden {
+        div.note.calm #untrusted data-note="trust" hidden {
             p { "This device does not trust the cluster's certificates yet, so apps open without encryption or with a warning." }
-            div.buttons { a.button href="#/trust" { "Trust the cluster" } }
+            div.buttons { a.button href="#/trust" { "Trust the cluster" } (super::notes::dismiss()) }
         }
     }
 }

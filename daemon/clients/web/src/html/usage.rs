@@ -1,20 +1,19 @@
 //! The memory, processor and disk that boards and apps use, and the room that is left.
 
-use super::parts::{fact, head, section};
+use super::parts::{count, fact, head, section};
 use super::{boards, graph};
 use crate::app::{Member, Object};
-use crate::boards::size;
+use crate::boards::{share, size};
 use crate::place::link;
 use crate::view::View;
-use management::{ClusterUsage, api};
+use management::{ClusterUsage, UsageOfApp, UsageOfBoard, api};
 use maud::{Markup, html};
 use model::usage_history::{Measure, Period, SeriesKind};
-use workflows::usage::{app_cells, board_cells, largest_apps, room};
+use workflows::usage::{largest_apps, room};
 
 const BOARD_COLUMNS: [&str; 4] = ["Memory", "CPU", "Disk", "Room"];
 const APP_COLUMNS: [&str; 4] = ["Memory", "Expected", "CPU", "Disk"];
-const LEGEND: &str =
-    "Expected is the memory that the cluster plans for an app. A busy processor core is 100 % CPU.";
+const LEGEND: &str = "Expected is the memory that the cluster plans for an app. An app that keeps one core busy has 100 % CPU.";
 
 /// The link and name of a board or app, and its figures.
 type Row<'a> = (String, &'a str, [String; 4]);
@@ -29,13 +28,36 @@ pub(super) fn place(view: &View<'_>) -> Markup {
     html! {
         (head("Usage", boards::ABOVE, html! {}))
         @match view.call(api::usage()) {
-            Ok(usage) => (tables(&usage)),
+            Ok(usage) => (tables(view, &usage)),
             Err(note) => (note),
         }
     }
 }
 
-fn tables(usage: &ClusterUsage) -> Markup {
+/// A processor's size.
+pub(super) fn cores(millicores: u64) -> String {
+    count(
+        usize::try_from(millicores.div_ceil(1000)).unwrap_or_default(),
+        "core",
+    )
+}
+
+/// The cells of `bramble top`, with the CPU as a share of the whole board, as on its drawing.
+fn board_cells(board: &UsageOfBoard) -> [String; 4] {
+    let [memory, processor, disk, room] = workflows::usage::board_cells(board);
+    let of_all = board.figures.and_then(|figures| {
+        let percent = share(figures.millicores, figures.millicores_total)?;
+        Some(format!("{percent} % of {}", cores(figures.millicores_total)))
+    });
+    [memory, of_all.unwrap_or(processor), disk, room]
+}
+
+/// The cells of `bramble top`, with a word for an empty size.
+fn app_cells(app: &UsageOfApp) -> [String; 4] {
+    workflows::usage::app_cells(app).map(|cell| if cell == size(0) { "none".to_owned() } else { cell })
+}
+
+fn tables(view: &View<'_>, usage: &ClusterUsage) -> Markup {
     let boards = usage.boards.iter().map(|board| {
         (
             link(&["boards", board.id.as_str()]),
@@ -46,7 +68,7 @@ fn tables(usage: &ClusterUsage) -> Markup {
     let apps = largest_apps(usage).into_iter().map(|app| {
         (
             link(&["apps", app.name.as_str(), "usage"]),
-            ::apps::ready::title(&app.name),
+            view.title(&app.name),
             app_cells(app),
         )
     });
@@ -106,4 +128,17 @@ pub(super) fn summary(usage: &ClusterUsage, members: &[Member<'_>]) -> String {
     };
     let processor = Measure::Processor.in_words(millicores).replace(' ', "\u{a0}");
     format!("{} memory · {processor} CPU", size(memory))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{from_value, json};
+
+    #[test]
+    fn cells_count_cores_and_have_no_empty_sizes() {
+        let board = json!({ "Figures": { "Millicores": 100, "MillicoresTotal": 2000 } });
+        assert_eq!(board_cells(&from_value(board).unwrap())[1], "5 % of 2 cores");
+        assert_eq!(app_cells(&from_value(json!({ "Disk": 0 })).unwrap())[3], "none");
+    }
 }
