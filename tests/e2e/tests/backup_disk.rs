@@ -51,6 +51,7 @@ fn the_backups_follow_their_disk_from_a_lost_board() -> Result<()> {
     browser.sees("board-2:/")?;
 
     page::go(browser, "/apps")?;
+    browser.click(crate::page_remedies::GONE)?;
     browser.click("#attention [value=continue]")?;
     page::is_done(browser)?;
     lab.wait_for("the app's data", TIMEOUT, || {

@@ -240,6 +240,7 @@ fn a_service_waits_for_its_lost_board(
     for way_on in ["bramble restore", "bramble volume start-empty rows"] {
         contains(&info, way_on)?;
     }
+    browser.click(crate::page_remedies::GONE)?;
     browser.sees("no backup can stand in for rows")?;
     ensure!(!browser.text()?.contains("bramble volume"), "{}", browser.text()?);
     page::audit(browser, "lost-board")?;

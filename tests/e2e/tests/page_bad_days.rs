@@ -2,6 +2,7 @@
 
 use crate::compose_apps::Project;
 use crate::data_disks::{condition, disk, erase};
+use crate::page_remedies::{GONE, agree};
 use anyhow::{Result, ensure};
 use bramble_e2e::browser::Browser;
 use bramble_e2e::page::{self, audit, counting, follow};
@@ -84,9 +85,10 @@ fn has_its_data(lab: &Lab, app: &str) -> Result<()> {
 
 fn a_good_day(project: &Project<'_>, browser: &mut Browser) -> Result<()> {
     project.inside("pi-hole_web", "echo spoilt >/data/note")?;
-    counting(browser, "restore an app", 3, |browser| {
+    counting(browser, "restore an app", 4, |browser| {
         follow(browser, "/apps/pi-hole")?;
         follow(browser, "/apps/pi-hole/data")?;
+        browser.click("#restore-app > summary")?;
         browser.sees("Take the whole app back to")?;
         audit(browser, "app-data")?;
         browser.click("[value=restore-app]")?;
@@ -99,9 +101,8 @@ fn a_good_day(project: &Project<'_>, browser: &mut Browser) -> Result<()> {
         page::is_done(browser)
     })?;
     page::go(browser, "/apps")?;
-    browser.until("/Immich.*Saved.*Proved.*Stops with its board/s.test(document.querySelector('#app-immich').innerText)")?;
-    browser.until("document.querySelector('#app-homepage').innerText.includes('Survives a lost board')")?;
-    browser.until("document.querySelector('#cluster li:nth-child(2) [aria-label=Immich]') !== null")?;
+    browser.until("document.querySelector('#headline').innerText.includes('saved')")?;
+    browser.until("document.querySelector('[data-board=board-2] [data-app=immich]') !== null")?;
     audit(browser, "cluster")
 }
 
@@ -114,7 +115,7 @@ fn a_full_card(lab: &Lab, browser: &mut Browser) -> Result<()> {
     )?;
     board.fill_card()?;
     counting(browser, "a full card", 2, |browser| {
-        browser.click("[id^=remedy-full] summary")?;
+        browser.click("#attention [id^=prune-] > summary")?;
         audit(browser, "full-card")?;
         browser.click("[value=prune]")?;
         browser.sees("Unused images are deleted")
@@ -128,9 +129,8 @@ fn a_full_disk(lab: &Lab, browser: &mut Browser) -> Result<()> {
     const FILL: &str = "docker run --rm -e constraint:node==board-2 -v films:/data busybox sh -c \
         'n=0; while fallocate -l 50M /data/$n; do n=$((n+1)); done; cat /dev/zero >/data/rest; test $n -gt 0'";
     script(lab.board(1), FILL)?;
-    counting(browser, "a full disk", 4, |browser| {
+    counting(browser, "a full disk", 3, |browser| {
         browser.sees("is nearly full")?;
-        browser.click("#attention a[href='#/storage']")?;
         follow(browser, "/storage/films")?;
         browser.click("#move summary")?;
         browser.value("[...document.querySelectorAll('#move option')].find((one) => one.text === 'board-1').selected = true")?;
@@ -173,8 +173,9 @@ fn no_quorum(lab: &Lab, browser: &mut Browser) -> Result<()> {
 
 /// The app continues from its backup, and then the owner gives up the lost disk or board with the button `giving_up`.
 fn a_loss(lab: &Lab, browser: &mut Browser, app: &str, giving_up: &str) -> Result<()> {
-    counting(browser, &format!("continue {app}"), 1, |browser| {
-        browser.sees(&format!("All changes to {app}_data since"))?;
+    counting(browser, &format!("continue {app}"), 2, |browser| {
+        browser.click(GONE)?;
+        browser.sees("data since")?;
         audit(browser, &format!("lost-{app}"))?;
         let text = browser.text()?;
         ensure!(!text.contains("bramble "), "the page prints commands: {text}");
@@ -182,10 +183,8 @@ fn a_loss(lab: &Lab, browser: &mut Browser, app: &str, giving_up: &str) -> Resul
         page::is_done(browser)
     })?;
     has_its_data(lab, app)?;
-    counting(browser, giving_up, 2, |browser| {
-        let button = format!("#attention [value={giving_up}]");
-        browser.click(&format!("#attention details:has([value={giving_up}]) > summary"))?;
-        browser.click(&button)?;
-        browser.until(&format!("document.querySelector('{button}') === null"))
+    counting(browser, giving_up, 3, |browser| {
+        browser.click(GONE)?;
+        agree(browser, giving_up)
     })
 }

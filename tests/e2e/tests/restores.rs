@@ -295,6 +295,7 @@ fn page_asks_before_a_partial_restore(project: &Project<'_>) -> Result<()> {
     })?;
     let browser = &mut page::open(lab, board)?;
     page::go(browser, "/apps/diary/data")?;
+    browser.click("#restore-app > summary")?;
     browser.sees("Take the whole app back to")?;
     browser.click("[value=restore-app]")?;
     browser.sees("The backup does not have drafts")?;
@@ -309,6 +310,7 @@ fn page_continues_from_the_second_place(project: &Project<'_>) -> Result<()> {
     notice_soon(board)?;
     lab.board(3).power_off()?;
     let browser = &mut page::open(lab, board)?;
+    browser.click(crate::page_remedies::GONE)?;
     browser.sees("at the second place")?;
     browser.picture("continue-from-second-place")?;
     browser.click("#attention [value=continue]")?;

@@ -163,7 +163,8 @@ fn continue_after_a_loss(project: &Project<'_>) -> Result<()> {
 fn continue_on_the_page(lab: &Lab) -> Result<()> {
     let browser = &mut page::open(lab, lab.board(1))?;
     page::go(browser, "/apps/shop")?;
-    browser.sees("All changes to shop_rows since")?;
+    browser.click("#continue-app > summary")?;
+    browser.sees("rows since")?;
     page::audit(browser, "app-lost")?;
     browser.value("[...document.querySelectorAll('#continue-app option')].find((one) => one.text === 'board-1').selected = true")?;
     browser.click("#continue-app button")?;

@@ -143,6 +143,9 @@ impl App<'_> {
                 (first.level, first.state.clone())
             }
             (_, running) if running == all => (Level::Well, "running".to_owned()),
+            _ if level.is_none() && rows().any(|row| row.state == rows::STARTING) => {
+                (Level::Quiet, rows::STARTING.to_owned())
+            }
             (_, running) => (
                 level.unwrap_or_default(),
                 format!("{running} of {all} services running"),

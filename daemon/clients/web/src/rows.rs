@@ -6,10 +6,11 @@ use crate::cluster::{ClusterState, Container, ContainerPort};
 use crate::failure::{self, Remedy};
 use crate::order;
 use management::{OperationState, Phase};
+use model::errdefs::Reason;
 use model::https::RouteStatus;
 use model::{
-    ConditionKind, Node, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, Task, TaskState,
-    Timestamp, UpdateState,
+    ConditionKind, Node, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, StartWait, Task,
+    TaskState, Timestamp, UpdateState,
 };
 use spec::{LabelOptions, ServicePage};
 use std::collections::BTreeSet;
@@ -19,6 +20,8 @@ use std::net::Ipv6Addr;
 const NAMED: usize = 4;
 /// How long a failed task's error is shown as the reason why its service is not running, in seconds.
 const RECENT: i64 = 600;
+/// The state of a service whose start goes as it should.
+pub(crate) const STARTING: &str = "starting";
 /// For what has lasted less than a minute.
 const JUST_NOW: &str = "just now";
 /// Container ports that serve no web page: file sharing, mail, DNS, message brokers, databases.
@@ -85,22 +88,22 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
     let mut notes: Vec<String> = update.into_iter().map(|(_, text)| text).collect();
     let (mut remedy, mut download) = (None, None);
     if level == Level::Warm {
+        let wait = tasks.iter().find_map(|task| start_wait(state, task, now));
         if running.is_empty() && is_half_restored(state, service) {
             (level, text) = (Level::Bad, "half restored".to_owned());
-        } else if let Some((cause, step)) = last_failure(&tasks, now) {
+        } else if let Some((cause, step)) = last_failure(state, &tasks, now) {
             (level, remedy) = (Level::Bad, Some(step));
-            notes.push(cause);
-        } else if let Some(wait) = tasks.iter().find_map(|task| failure::wait(task)) {
-            (level, text) = (Level::Quiet, "waiting".to_owned());
-            notes.push(wait);
-        } else if let Some(doing) = tasks.iter().rev().find_map(|task| starting(task)) {
+            notes.push(state.names.words(&cause));
+        } else if wait.is_some() || tasks.iter().any(|task| is_starting(task)) {
             level = Level::Quiet;
             let (note, numbers) = tasks.iter().find_map(|task| failure::download(task)).unzip();
-            notes.extend(note);
+            notes.extend(note.or(wait.map(|wait| state.names.words(&format!("Starting: {wait}.")))));
             download = numbers.flatten();
             if running.is_empty() {
-                doing.clone_into(&mut text);
+                STARTING.clone_into(&mut text);
             }
+        } else if let Some(stalled) = tasks.iter().find_map(|task| failure::wait(task)) {
+            notes.push(state.names.words(&stalled));
         } else if update_level == Some(Level::Quiet) {
             // Between the end of one task and the start of the next.
             level = Level::Quiet;
@@ -147,7 +150,7 @@ fn is_half_restored(state: &ClusterState, service: &Service) -> bool {
 }
 
 /// The cause of the newest recent failure, with the time of the next try. `tasks`: the oldest first.
-fn last_failure(tasks: &[&Task], now: Timestamp) -> Option<(String, Remedy)> {
+fn last_failure(state: &ClusterState, tasks: &[&Task], now: Timestamp) -> Option<(String, Remedy)> {
     // The next run of a job may be a day away.
     let recent = |task: &&&Task| {
         let age = now.as_second() - task.status.timestamp.as_second();
@@ -157,6 +160,7 @@ fn last_failure(tasks: &[&Task], now: Timestamp) -> Option<(String, Remedy)> {
         .iter()
         .rev()
         .filter(recent)
+        .filter(|task| start_wait(state, task, now).is_none())
         .find_map(|task| failure::cause(task))?;
     if let Some(next) = failure::next_try(tasks, now) {
         cause = format!("{cause} {next}");
@@ -174,16 +178,22 @@ fn routes(state: &ClusterState, host: &str, is_own: impl Fn(&RouteStatus) -> boo
         .collect()
 }
 
-/// The state of a task that will run, unless it fails.
-fn starting(task: &Task) -> Option<&'static str> {
-    match task.status.state {
-        _ if !task.is_wanted() => None,
-        TaskState::Preparing => Some("pulling image"),
-        TaskState::Assigned | TaskState::Accepted | TaskState::Ready | TaskState::Starting => {
-            Some("starting")
-        }
-        _ => None,
-    }
+/// The normal wait of a starting task.
+pub(crate) fn start_wait<'a>(state: &ClusterState, task: &'a Task, now: Timestamp) -> Option<StartWait<'a>> {
+    let awaits_volume = task.status.reason == Some(Reason::WaitsForData)
+        && state.conditions.iter().any(|one| {
+            one.kind == ConditionKind::WaitsForData
+                && !one.is_warning()
+                && one.subject.id == task.service_id.as_str()
+        });
+    StartWait::of(task, &task.status, now).or(awaits_volume.then_some(StartWait::Volume))
+}
+
+/// True of a task that is on its way, and has nothing to report.
+fn is_starting(task: &Task) -> bool {
+    task.is_wanted()
+        && task.status.state < TaskState::Running
+        && task.status.err.as_deref().is_none_or(str::is_empty)
 }
 
 /// A service's name, or its stack's if it only repeats that: `pi-hole` for `pi-hole_pihole`.

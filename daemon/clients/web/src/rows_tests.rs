@@ -152,8 +152,8 @@ fn a_service_that_starts_is_not_in_trouble() {
     let mut waiting = task("t2", "", "pending", "waits for service db");
     waiting["Status"]["BrambleReason"] = "waits-for-service".into();
     for (service, tasks, level, text) in [
-        (service(0, 1), json!([waiting]), Level::Quiet, "waiting"),
-        (service(0, 1), json!([preparing]), Level::Quiet, "pulling image"),
+        (service(0, 1), json!([waiting]), Level::Quiet, "starting"),
+        (service(0, 1), json!([preparing]), Level::Quiet, "starting"),
         (
             service(1, 2),
             json!([running, preparing]),
@@ -163,6 +163,20 @@ fn a_service_that_starts_is_not_in_trouble() {
         (service(1, 2), json!([running]), Level::Warm, "1 of 2 running"),
     ] {
         assert_eq!(starts(service, tasks), (level, text.to_owned()));
+    }
+}
+
+#[test]
+fn the_wait_for_a_network_is_calm_until_it_stalls() {
+    let mut waiting = task("t1", "n1", "preparing", "no network");
+    waiting["Status"]["BrambleReason"] = "waits-for-network".into();
+    let state = state(json!([service(0, 1)]), json!([waiting]));
+    for (second, level, note) in [
+        (20, Level::Quiet, "Starting: waits for its network."),
+        (600, Level::Bad, "no network"),
+    ] {
+        let rows = services(&state, "h", Timestamp::from_second(second).unwrap());
+        assert_eq!((rows[0].level, rows[0].notes.concat().as_str()), (level, note));
     }
 }
 
@@ -183,7 +197,7 @@ fn a_job_that_failed_says_why_until_it_runs_again() {
         (json!([]), Level::Quiet, "not run yet", 0),
         (failed(1), Level::Quiet, "not run yet", 0),
         (failed(2), Level::Bad, "incomplete", 1),
-        (run(2, "preparing", ""), Level::Quiet, "pulling image", 0),
+        (run(2, "preparing", ""), Level::Quiet, "starting", 0),
     ] {
         let rows = services(&state(json!([job]), tasks), "h", morning);
         let found = (rows[0].level, rows[0].state.as_str(), rows[0].notes.len());

@@ -3,7 +3,7 @@
 use crate::boards::Level;
 use crate::cluster::ClusterState;
 use crate::failure;
-use crate::rows::{ago, board_of, lasting};
+use crate::rows::{ago, board_of, lasting, start_wait};
 use model::{NodeState, Task, TaskState, Timestamp};
 use std::cmp::Reverse;
 
@@ -52,10 +52,11 @@ fn row(state: &ClusterState, task: &Task, now: Timestamp) -> TaskRow {
     let container = status.container_status.as_ref().filter(|_| level == Level::Well);
     TaskRow {
         level,
-        state: match failure::cause(task) {
+        state: match (start_wait(state, task, now), failure::cause(task)) {
             _ if is_offline => "board offline".to_owned(),
-            Some((cause, _)) => cause,
-            None => status.state.to_string(),
+            (Some(wait), _) => state.names.words(&wait.to_string()),
+            (None, Some((cause, _))) => state.names.words(&cause),
+            (None, None) => status.state.to_string(),
         },
         place: board.unwrap_or_default(),
         since: match status.state.is_final() {

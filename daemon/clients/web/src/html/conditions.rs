@@ -1,8 +1,9 @@
 //! Conditions: what is wrong, since when, and the next step.
 
+use super::lost::Lost;
 use super::parts::{self, with_commands};
 use super::remedies;
-use crate::conditions::level;
+use crate::conditions::{level, plain};
 use crate::rows::lasting;
 use crate::view::View;
 use maud::{Markup, html};
@@ -12,7 +13,7 @@ use std::collections::BTreeSet;
 /// The most conditions in a list: a lost board may take hundreds of services with it.
 const MAX_SHOWN: usize = 20;
 
-/// The conditions that pass a filter, or empty markup. With `has_steps`, each gets a button that leads to its fix.
+/// The conditions that pass a filter, or empty markup. `has_steps` is false on the subject's own place, which has some remedies itself.
 pub(super) fn section(
     view: &View<'_>,
     id: &str,
@@ -23,8 +24,15 @@ pub(super) fn section(
         .state
         .conditions
         .iter()
-        .filter(|condition| is_shown(condition))
+        // The app's card says that it is starting.
+        .filter(|condition| condition.kind != ConditionKind::Starting && is_shown(condition))
         .collect();
+    let losses: Vec<Lost<'_>> = all
+        .iter()
+        .filter_map(|condition| Lost::of(view, condition))
+        .take(MAX_SHOWN)
+        .collect();
+    all.retain(|condition| !losses.iter().any(|lost| lost.explains(condition)));
     // One button continues all services of an app.
     let mut apps = BTreeSet::new();
     all.retain(|condition| {
@@ -41,11 +49,40 @@ pub(super) fn section(
     };
     let list = html! {
         ul.rows {
-            @for condition in all.iter().take(MAX_SHOWN) { (entry(view, condition, has_steps)) }
+            @for condition in all.iter().take(MAX_SHOWN) {
+                @match losses.iter().find(|lost| lost.condition == *condition) {
+                    Some(lost) => (lost_entry(view, lost, has_steps)),
+                    None => (entry(view, condition, has_steps)),
+                }
+            }
             @if all.len() > MAX_SHOWN { li.row { p.quiet { "And " (all.len() - MAX_SHOWN) " more: see docker info." } } }
         }
     };
     html! { @if !all.is_empty() { (parts::section(id, title, list)) } }
+}
+
+fn heading(view: &View<'_>, condition: &Condition, text: &str) -> Markup {
+    html! {
+        h3 class={ "state " (level(condition).class()) } {
+            (text)
+            @if let Some(since) = condition.since { " " span.quiet title={ "Since " (view.time(since)) } { "· " (lasting(since, view.now)) } }
+        }
+    }
+}
+
+/// The message and the advice as the command prints them.
+fn details(condition: &Condition) -> Markup {
+    html! { details.quiet { summary { "Details" } p { (with_commands(&condition.text())) } } }
+}
+
+fn lost_entry(view: &View<'_>, lost: &Lost<'_>, has_steps: bool) -> Markup {
+    html! {
+        li.row.entry.lost-part id={ "lost-" (remedies::id(lost.condition)) } {
+            div { (heading(view, lost.condition, &lost.heading(view))) }
+            (lost.remedies(view, has_steps))
+            (details(lost.condition))
+        }
+    }
 }
 
 fn entry(view: &View<'_>, condition: &Condition, has_steps: bool) -> Markup {
@@ -56,34 +93,28 @@ fn entry(view: &View<'_>, condition: &Condition, has_steps: bool) -> Markup {
     html! {
         li.row.entry {
             div {
-                h3 class={ "state " (level(condition).class()) } {
-                    (name(condition))
-                    @if let Some(since) = condition.since { span.quiet title={ "Since " (view.time(since)) } { " " (lasting(since, view.now)) } }
-                }
-                p { (with_commands(&condition.message)) @if condition.blocks_scheduling { " · no new tasks" } }
-                @if let Some(first) = remedies::by_hand(condition) { p { (first) } }
+                (heading(view, condition, &title(view, condition)))
+                p { (with_commands(&view.words(&plain(&condition.message)))) @if condition.blocks_scheduling { " · no app can start there" } }
                 @if !condition.advice.is_empty() {
-                    @if has_remedy {
-                        details.quiet { summary { "Details" } p { (with_commands(&condition.advice)) } }
-                    } @else {
-                        p.quiet { "What to do: " (with_commands(&condition.advice)) }
-                    }
+                    @if has_remedy { (details(condition)) } @else { p.quiet { "What to do: " (with_commands(&condition.advice)) } }
                 }
             }
-            @if has_steps || is_remedied_elsewhere(condition) { (remedies::button(view, condition)) }
+            (remedies::button(view, condition, !has_steps))
         }
     }
 }
 
-/// True if the page of the condition's subject has no form for the remedy, and so needs the button too.
-fn is_remedied_elsewhere(condition: &Condition) -> bool {
-    matches!(
-        condition.kind,
-        ConditionKind::VolumeShrunk | ConditionKind::AppFileNewer
-    )
+/// The subject of a condition in the owner's words.
+pub(super) fn title(view: &View<'_>, condition: &Condition) -> String {
+    let subject = &condition.subject;
+    match subject.kind {
+        SubjectKind::Service | SubjectKind::App => view.title(remedies::app_of(view, condition)).to_owned(),
+        SubjectKind::Volume if view.words(&subject.name) != subject.name => view.words(&subject.name),
+        _ => name(condition),
+    }
 }
 
-/// The subject of a condition as a title. Boards and services have the names that they have elsewhere on the page.
+/// The subject of a condition by its own name.
 pub(super) fn name(condition: &Condition) -> String {
     let subject = &condition.subject;
     match subject.kind {

@@ -1,7 +1,7 @@
 //! The button for a condition's remedy: the action itself, or else a link to the place that has it.
 
 use super::forms::Target;
-use super::{backups, boards, member, storage, whole_app};
+use super::{backups, full, member, storage, whole_app};
 use crate::place::link;
 use crate::view::View;
 use management::api;
@@ -9,6 +9,7 @@ use maud::{Markup, html};
 use model::{Condition, Remedy, RemedyAction as Action, Service, SubjectKind};
 
 const LOSS_DISMISSED: &str = "The backups from before the loss expire as all others do. They may have the only copy of the missing files.";
+const RELEASED: &str = "The newer backups expire as all others do. Only they have the changes since the backup that was restored.";
 
 fn service<'a>(view: &View<'a>, condition: &Condition) -> Option<&'a Service> {
     view.state
@@ -22,55 +23,88 @@ pub(super) fn app_of<'a>(view: &View<'a>, condition: &'a Condition) -> &'a str {
     service(view, condition).map_or(condition.subject.name.as_str(), Service::app)
 }
 
-/// What to try before a remedy that gives something up.
-pub(super) fn by_hand(condition: &Condition) -> Option<&'static str> {
-    match condition.remedy.as_ref()?.action {
-        Action::RemoveBoard => Some("Check its power and its network cable."),
-        Action::ForgetDisk => Some("Plug the disk into any board."),
-        _ => None,
+/// True if the place of the condition's subject has this action among its own forms.
+fn is_on_subjects_place(action: Action) -> bool {
+    match action {
+        Action::RemoveBoard
+        | Action::ContinueApp
+        | Action::RollBack
+        | Action::InstallImage
+        | Action::SettleUpdate
+        | Action::RepeatRestore
+        | Action::ProtectApp
+        | Action::ChooseCopy
+        | Action::EnlargeVolume
+        | Action::SetUpBackups
+        | Action::BackUp
+        | Action::RestoreCluster => true,
+        Action::TakeOver
+        | Action::FreeSpace
+        | Action::UseDisk
+        | Action::ForgetDisk
+        | Action::MoveVolumes
+        | Action::Balance
+        | Action::ReadLog
+        | Action::UpgradeApp
+        | Action::AddSecondPlace
+        | Action::ReleaseBackups
+        | Action::SettleLoss
+        | Action::InstallRelease
+        | Action::SetAddress
+        | Action::GetCertificates
+        | Action::SetRoutesPassword
+        | Action::TestAlerts
+        | Action::Unknown => false,
     }
 }
 
-pub(super) fn button(view: &View<'_>, condition: &Condition) -> Markup {
-    let remedy = condition.remedy.as_ref();
+/// A place that shows a condition offers its remedy once. `is_at_subject`: the place is that of the condition's subject.
+pub(super) fn button(view: &View<'_>, condition: &Condition, is_at_subject: bool) -> Markup {
+    let remedy = condition
+        .remedy
+        .as_ref()
+        .filter(|remedy| !(is_at_subject && is_on_subjects_place(remedy.action)));
     let form = remedy
         .filter(|_| view.is_admin())
         .and_then(|remedy| form(view, condition, remedy));
     let way = || {
         remedy
             .and_then(|remedy| place_of_remedy(view, condition, remedy))
-            .or_else(|| place_of_subject(view, condition))
+            .or_else(|| place_of_subject(view, condition).filter(|_| !is_at_subject))
     };
     form.unwrap_or_else(|| html! { @if let Some((link, label)) = way() { a.button href=(link) { (label) } } })
 }
 
+/// The ID of the remedy's element.
+pub(super) fn id(condition: &Condition) -> String {
+    let target = condition
+        .remedy
+        .as_ref()
+        .map_or("", |remedy| remedy.target.as_str());
+    format!(
+        "remedy-{}-{}-{target}",
+        condition.kind.as_str(),
+        condition.subject.id
+    )
+}
+
 fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Remedy) -> Option<Markup> {
-    let subject = &condition.subject;
-    let id = &format!("remedy-{}-{}-{target}", condition.kind.as_str(), subject.id);
+    let (subject, id) = (&condition.subject, &id(condition));
     let to = |kind: &str| format!("/act/{kind}/{}", subject.id);
     Some(match action {
-        Action::RemoveBoard => Target(&to("nodes"), &[]).confirm(
-            id,
-            boards::FORGOTTEN,
-            ("remove", &format!("Remove {}", subject.name)),
-        ),
         Action::Balance => balance(view, id)?,
-        Action::FreeSpace => storage::prune(id),
+        Action::FreeSpace | Action::MoveVolumes => full::remedies(view, condition, target, id),
         Action::UseDisk => Target(&to("disks"), &[("disk", target)]).buttons(id, &[("use", "Use it again")]),
-        Action::ForgetDisk => Target(&to("disks"), &[("disk", target)]).confirm(
-            id,
-            storage::FORGOTTEN,
-            ("forget", "Forget the disk"),
-        ),
+        Action::ForgetDisk => storage::forgetting(view, id, &subject.id, target),
         Action::ContinueApp => {
             let status = view.call(api::apps(Some(app_of(view, condition)))).ok()?.pop()?;
-            (!status.lost_boards.is_empty()).then(|| whole_app::recovery(view, &status, id))?
+            (!status.lost_boards.is_empty()).then(|| whole_app::giving_up(view, &status, id))?
         }
         Action::RollBack => Target(&to("services"), &[]).buttons(id, &[("rollback", "Undo the last change")]),
         Action::InstallImage | Action::SettleUpdate => member::update(view, service(view, condition)?),
-        Action::RepeatRestore => whole_app::repeat_restore(target, id),
+        Action::RepeatRestore => whole_app::repeat_restore(view, target, id),
         Action::ReleaseBackups => {
-            Target(backups::TO, &[("volume", target)]).buttons(id, &[("release", "I don't need them")])
+            Target(backups::TO, &[("volume", target)]).confirm(id, RELEASED, ("release", "I don't need them"))
         }
         Action::SettleLoss => html! {
             a.button href=(link(&["backups", "volume", subject.name.as_str(), target.as_str()])) { "See the backup" }
@@ -107,7 +141,6 @@ fn place_of_remedy(
         _ if !view.is_admin() => return None,
         Action::TakeOver => (&["boards", "takeover"], "Take over …"),
         Action::InstallRelease => (&["boards", "update"], "Update …"),
-        Action::MoveVolumes => (&["storage"], "Move a volume …"),
         Action::ProtectApp => (&["apps", app], "Protect …"),
         Action::ChooseCopy if !subject.name.starts_with('/') => {
             (&["storage", &subject.name], "Choose a copy …")

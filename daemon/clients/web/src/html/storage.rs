@@ -3,7 +3,7 @@
 use super::forms::Target;
 use super::parts::{self, head, joined, section};
 use super::volume::{self, Listed};
-use super::{activity, boards, conditions};
+use super::{activity, boards, conditions, discard, full};
 use crate::app::App;
 use crate::boards::{Level, size};
 use crate::order;
@@ -13,7 +13,7 @@ use management::api;
 use maud::{Markup, html};
 use model::{DataDisk, DiskState, SubjectKind};
 
-pub(super) const FORGOTTEN: &str = "Only for a disk that is gone for good. The cluster stops waiting for it.";
+const FORGOTTEN: &str = "Only for a disk that is gone for good. The cluster stops waiting for it.";
 
 pub(super) fn place(view: &View<'_>, apps: &[App<'_>]) -> Markup {
     html! {
@@ -34,7 +34,8 @@ fn volumes(view: &View<'_>, apps: &[App<'_>]) -> Markup {
     all.sort_by_cached_key(|one| (one.volume.is_anonymous(), order::key(&one.volume.name)));
     let row = |one: &Listed| {
         let (level, state) = one.state();
-        let users = one.users(apps).join(", ");
+        let titles: Vec<&str> = one.users(apps).into_iter().map(|app| view.title(app)).collect();
+        let users = titles.join(", ");
         html! {
             li.row {
                 div {
@@ -65,13 +66,19 @@ fn cards(view: &View<'_>) -> Markup {
                 } }
             }
         }
-        @if view.is_admin() { (prune("prune")) }
+        @if view.is_admin() { (full::pruning("prune", full::prunable(view).unwrap_or_default())) }
     }
 }
 
-pub(super) fn prune(id: &str) -> Markup {
-    let means = "Deletes the images that no app uses, on all boards. Volumes stay. An image that you built yourself and never pushed is lost.";
-    Target("/act/storage", &[]).confirm(id, means, ("prune", "Free space"))
+/// The question before a missing disk is given up.
+pub(super) fn forgetting(view: &View<'_>, id: &str, node: &str, disk: &str) -> Markup {
+    let volumes = discard::lost_volumes(view, &|copy| copy.data_disk.as_deref() == Some(disk));
+    Target(&format!("/act/disks/{node}"), &[("disk", disk)]).discard(
+        id,
+        FORGOTTEN,
+        volumes,
+        ("forget", "Forget the disk"),
+    )
 }
 
 /// The boards' disks, without those that they start from.
@@ -139,11 +146,11 @@ fn disk(view: &View<'_>, disk: &DataDisk) -> Markup {
                     _ => {}
                 }
                 @if matches!(disk.state, DiskState::Missing | DiskState::Ejected) {
-                    (target.confirm(&id("forget"), FORGOTTEN, ("forget", "Forget")))
+                    (forgetting(view, &id("forget"), &disk.node_id, disk.id()))
                 }
                 @if disk.consent.is_some() {
                     @let label = if disk.has_backups { "Erase the backups, and use" } else { "Erase and use" };
-                    (target.confirm(&id("erase"), &format!("Everything on this disk is lost. {contents}"), ("erase", label)))
+                    (target.confirm(&id("erase"), &format!("Everything on this disk is lost. {contents} Its size is {}.", size(disk.size)), ("erase", label)))
                 }
             }
         }

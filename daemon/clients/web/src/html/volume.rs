@@ -2,12 +2,13 @@
 
 use super::forms::{Target, check_box, input, select};
 use super::parts::{self, fact, fold, head, joined};
-use super::{backups, conditions, storage};
+use super::{backups, conditions, discard, storage};
 use crate::app::App;
 use crate::boards::{Level, size};
 use crate::lookups::Query;
 use crate::place::{file_link, link};
 use crate::view::{View, unavailable};
+use management::api;
 use maud::{Markup, html};
 use model::{CARD, ConditionKind, DiskState, Node, NodeState, REPLICATED, Subject, Volume, VolumeStatus};
 use serde::Deserialize;
@@ -27,7 +28,7 @@ pub(super) struct Listed {
     pub volume: Volume,
     status: VolumeStatus,
     /// The size of its files, once its board has added them up.
-    bytes: Option<u64>,
+    pub bytes: Option<u64>,
 }
 
 fn plain(volume: &Volume) -> &str {
@@ -45,6 +46,19 @@ pub(super) fn files_of(view: &View<'_>, name: &str) -> Option<Result<Place, Mark
         .find(|one| one.name == name)
         .or(all.iter().find(|one| plain(one) == name))?;
     Some(Place::of(one, &view.state.nodes).map_err(|error| unavailable(&error.to_string())))
+}
+
+/// The name of a board's volume in the list.
+pub(super) fn listed_name(view: &View<'_>, board: &str, name: &str) -> String {
+    let qualified = format!("{board}/{name}");
+    let all = view
+        .get::<Volumes>(Query::api("/volumes"))
+        .ok()
+        .and_then(|listed| listed.volumes);
+    match all.iter().flatten().any(|one| one.name == qualified) {
+        true => qualified,
+        false => name.to_owned(),
+    }
 }
 
 /// All volumes, or the note to show in their place.
@@ -119,6 +133,27 @@ impl Listed {
         }
     }
 
+    /// How much is lost with its files.
+    fn loss(&self, view: &View<'_>) -> String {
+        let all = view.call(api::local_volumes()).unwrap_or_default();
+        // Only the valid copy of a local volume has its backups in this list.
+        let own = all.iter().find(|one| {
+            one.name == plain(&self.volume)
+                && one.primary().is_some_and(|copy| copy.board == self.status.board)
+        });
+        match own {
+            Some(own) => discard::amount(
+                view,
+                self.bytes,
+                [own.last_backup.as_ref(), own.second_backup.as_ref()],
+            ),
+            None => format!(
+                "{}. Any backups stay.",
+                self.bytes.map_or_else(|| "all files".to_owned(), size)
+            ),
+        }
+    }
+
     /// The names of the apps that mount it.
     pub fn users<'a>(&self, apps: &[App<'a>]) -> Vec<&'a str> {
         let uses = |app: &&App<'a>| {
@@ -154,7 +189,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Mar
                     @let percent = copy.percent.map(|percent| format!("{percent} %")).unwrap_or_default();
                     (fact(&format!("Copy on {}", copy.board), &joined(&[&copy.state, &percent])))
                 }
-                div { dt { "Apps" } dd.ports { @if users.is_empty() { "none" } @for name in &users { a href=(link(&["apps", name])) { (name) } } } }
+                div { dt { "Apps" } dd.ports { @if users.is_empty() { "none" } @for name in &users { a href=(link(&["apps", name])) { (view.title(name)) } } } }
                 @if view.is_admin() { div { dt { "Backups" } dd { a href=(link(&["backups", "volume", &subject.name])) { "Browse and restore" } } } }
             }
         }
@@ -181,7 +216,8 @@ fn actions(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> M
     };
     html! {
         @if status.away || status.disk_missing {
-            (target.confirm("start-empty", "Its apps start on another board without any of these files. If the board returns, its files are kept.", ("start-empty", "Start without the data")))
+            @let loss = format!("Its apps start on another board, and leave behind {} If the board returns, its files are kept.", one.loss(view));
+            (target.confirm("start-empty", &loss, ("start-empty", "Start without the data")))
         } @else {
             (fold("move", "Move …", target.fields("move-form", destinations(view, apps, one, all), ("move", "Move"))))
             @if !one.is_replicated() { (fold("replicate", "Replicate …", target.fields("replicate-form", replicate, ("replicate", "Replicate"))))
@@ -194,8 +230,8 @@ fn actions(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> M
         }
         @if view.state.conditions.iter().any(is_unavailable) {
             @if let Some(choice) = backups::choice(view, name) {
-                @let fields = html! { p { "Only if its boards are gone for good. All changes since the backup are lost." } (choice) };
-                (fold("lost", "Restore a backup in its place …", Target(backups::TO, &hidden).fields("lost-form", fields, ("restore-lost", "Restore"))))
+                @let loss = "Only if its boards are gone for good. All changes since the chosen backup are lost.";
+                (Target(backups::TO, &hidden).discard("lost", loss, choice, ("restore-lost", "Restore a backup in its place")))
             }
             @for copy in status.copies.iter().filter(|copy| !copy.is_in_step()) {
                 @if let Ok(means) = workflows::volume::outdated_consequence(&one.volume, &copy.board) {
@@ -205,7 +241,7 @@ fn actions(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> M
             }
         }
         @if one.users(apps).is_empty() || one.volume.name != name {
-            (target.confirm("remove", "All its files are deleted. Only its backups stay.", ("remove", "Delete the volume")))
+            (target.confirm("remove", &format!("This deletes {}", one.loss(view)), ("remove", "Delete the volume")))
         }
     }
 }

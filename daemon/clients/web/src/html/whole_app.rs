@@ -2,7 +2,7 @@
 
 use super::forms::{Target, input, select};
 use super::parts::{fact, fold, joined};
-use super::storage;
+use super::{lost, storage};
 use crate::app::App;
 use crate::order;
 use crate::place::link;
@@ -17,33 +17,33 @@ const TO: &str = "/act/app";
 const MIXED: &str =
     "Some volumes may have the data of the backup, and others newer data. The app may fail on that mixture.";
 
-/// Empty while the leader runs an earlier release.
 pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
-    let all = view.call(api::apps(Some(app.name)));
-    let Some(status) = all.ok().and_then(|mut all| all.pop()) else {
-        return html! {};
+    let status = match view.call(api::apps(Some(app.name))).map(|mut all| all.pop()) {
+        Ok(Some(status)) => status,
+        Ok(None) => return html! {},
+        Err(note) => return note,
     };
     let hidden = [("name", app.name)];
     let (target, is_whole) = (Target(TO, &hidden), status.lost_boards.is_empty());
     html! {
         (update(&status))
         section.card #whole-app {
-            @if is_whole { p { (status.survival()) } }
+            @if is_whole { p { (view.words(&status.survival())) } }
             @if let Some(notice) = status.sleep_notice() { p #sleep { (notice) } }
-            @if status.titled_volumes().next().is_some() { dl.facts { @for (title, volume) in status.titled_volumes() { (fact(&title, &place(view, volume))) } } }
+            @if status.titled_volumes().next().is_some() { dl.facts { @for (title, volume) in status.titled_volumes() { (fact(&view.words(&title), &place(view, volume))) } } }
             @for gap in status.backup_gaps(&|time| format!("on {}", view.time(time))) { p { (gap) } }
             @if status.titled_volumes().any(|(_, volume)| volume.last_backup.is_some()) { (proof(view, &status)) }
             @for warning in status.backup_warnings(view.now) { p.note { (warning) } }
-            @if view.is_admin() && !is_whole { (recovery(view, &status, "continue-app")) }
+            @if view.is_admin() && !is_whole { (giving_up(view, &status, "continue-app")) }
             @if status.app.unfinished_restore.is_none() {
                 @if view.may_deploy() { (run_buttons(target, &status)) }
             } @else if view.is_admin() {
-                (repeat_restore(app.name, "repeat-restore"))
+                (repeat_restore(view, app.name, "repeat-restore"))
                 (target.confirm("start-mixed", MIXED, ("start-mixed", "Start anyway")))
             }
             @if view.may_deploy() && is_whole && !status.services.is_empty() { (super::sleep::switch(target, &status)) }
             @if view.is_admin() && is_whole {
-                @if !status.volumes.is_empty() || status.app.board.is_some() { (moving(view, target)) }
+                @if !status.volumes.is_empty() || status.app.board.is_some() { (moving(view, app.name, "move-app", None)) }
                 @if !status.risks.is_empty() && status.containers.is_empty() { (protection(target, &status)) }
             }
         }
@@ -62,8 +62,12 @@ fn update(status: &AppStatus) -> Markup {
     }
 }
 
-pub(super) fn repeat_restore(app: &str, id: &str) -> Markup {
-    Target(super::backups::TO, &[("app", app)]).buttons(id, &[("repeat-restore", "Repeat the restore")])
+pub(super) fn repeat_restore(view: &View<'_>, app: &str, id: &str) -> Markup {
+    let loss = format!(
+        "{} goes back to the backup that you chose, and loses all changes since that backup.",
+        view.title(app)
+    );
+    Target(super::backups::TO, &[("app", app)]).confirm(id, &loss, ("repeat-restore", "Repeat the restore"))
 }
 
 fn proof(view: &View<'_>, status: &AppStatus) -> Markup {
@@ -115,10 +119,13 @@ fn choice(label: &str, places: &[(String, String)]) -> Markup {
     select(label, "to", &places, "")
 }
 
-fn moving(view: &View<'_>, target: Target<'_>) -> Markup {
+/// `full` names a board that lacks space, and so is the last choice.
+pub(super) fn moving(view: &View<'_>, app: &str, id: &str, full: Option<&str>) -> Markup {
     let disks = storage::data_disks(view).unwrap_or_default();
     let mut places = Vec::new();
-    for node in boards(view) {
+    let mut nodes: Vec<&Node> = boards(view).collect();
+    nodes.sort_by_key(|node| Some(node.description.hostname.as_str()) == full);
+    for node in nodes {
         let (id, board) = (&node.id, &node.description.hostname);
         let own = disks
             .iter()
@@ -138,13 +145,13 @@ fn moving(view: &View<'_>, target: Target<'_>) -> Markup {
         places.extend(own.into_iter().chain([card]));
     }
     let fields = html! {
-        p { "The app keeps running while its files are copied, and then stops for a moment." }
+        p { (view.title(app)) " keeps running while its files are copied, and then stops for a moment." }
         (choice("To", &places))
     };
     fold(
-        "move-app",
+        id,
         "Move …",
-        target.fields("move-app-form", fields, ("move", "Move")),
+        Target(TO, &[("name", app)]).fields(&format!("{id}-form"), fields, ("move", "Move")),
     )
 }
 
@@ -166,6 +173,15 @@ fn protection(target: Target<'_>, status: &AppStatus) -> Markup {
     )
 }
 
+/// The gentle remedy for one app that has lost a board, and behind it the recovery.
+pub(super) fn giving_up(view: &View<'_>, status: &AppStatus, id: &str) -> Markup {
+    html! {
+        p { (view.title(&status.app.name)) " waits for " (status.lost_boards.join(" and ")) ". If you can, switch the board on, or plug its disk back in." }
+        (fold(id, lost::GONE, recovery(view, status, &format!("{id}-form"))))
+    }
+}
+
+/// The open question before an app continues on another board.
 pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup {
     let (lost, offers) = (status.lost_boards.join(" and "), status.recovery_offers());
     let lacks_backup = |volume: &AppVolume| volume.last_backup.is_none() && volume.second_backup.is_none();
@@ -175,7 +191,7 @@ pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup 
         .find(|volume| volume.is_lost && (volume.is_replicated || lacks_backup(volume)));
     let Some(offer) = offers.first().filter(|_| unsaved.is_none()) else {
         let reason = match unsaved {
-            Some(volume) => format!("no backup can stand in for {}", volume.name),
+            Some(volume) => format!("no backup can stand in for {}", view.words(&volume.name)),
             None => status
                 .absent_backups()
                 .unwrap_or_else(|| "no place has all of its backups".to_owned()),
@@ -194,11 +210,11 @@ pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup 
         "Continue from the last backup"
     };
     let fields = html! {
-        p { "The app needs its place on " (lost) ". If you can bring that back, wait for it. " (loss.join(" ")) }
+        p { @if loss.is_empty() { "No data is lost." } @else { (view.words(&loss.join(" "))) } }
         (backup_choice(view, &offers))
         (choice("Board", &places))
     };
-    Target(TO, &[("name", &status.app.name)]).fields(id, fields, ("continue", label))
+    Target(TO, &[("name", &status.app.name)]).question(id, fields, ("continue", label))
 }
 
 /// The question before an app continues without its newest backups.
