@@ -50,8 +50,7 @@ pub(super) fn place(view: &View<'_>, app: Option<&App<'_>>, name: &str, rest: &[
     }
     let (level, state) = app.state();
     Some(html! {
-        (head(view.title(name), above, html! { (super::sleep::state_in(view, name, level, &state)) (apps::open(app)) }))
-        (trust::note())
+        (head(view.title(name), above, html! { (super::sleep::state_in(view, name, level, &state)) (apps::open(view, app)) }))
         (tabs("App", &["apps", name], &shown, tab))
         (content)
     })
@@ -81,6 +80,7 @@ fn overview(view: &View<'_>, app: &App<'_>) -> Markup {
             @if view.is_admin() { (updates(view, app)) }
         }
         @for one in &app.members { (member::overview(view, app, one, &used)) }
+        (trust::note())
     }
 }
 
@@ -119,10 +119,11 @@ fn settings(view: &View<'_>, app: &App<'_>) -> Markup {
         }
         (super::app_settings::form(view, app))
         @if let Some(followed) = followed { (super::git::settings(view, app.name, followed)) }
+        @if view.is_admin() { p { a href="#/settings/household" { "Choose the apps of the household's page" } } }
         @for one in &app.members { (member::changes(view, app, one)) }
         @if app.is_stack() || app.members.len() > 1 {
             (Target("/act/apps", &[("name", app.name)]).confirm("remove", means, ("remove", &format!("Remove {}", view.title(app.name)))))
-            @if view.is_admin() { (super::removal::form(app.name)) }
+            @if view.is_admin() { (super::removal::form(view, app.name)) }
         }
     }
 }

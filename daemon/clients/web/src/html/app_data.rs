@@ -58,12 +58,10 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
         .first()
         .map(|(_, newest)| newest)
         .filter(|newest| !newest.is_whole());
-    let fields = html! {
-        (select("Take the whole app back to", "snapshot", &options, ""))
-        p { "The app loses all changes since then, and stops for a moment once the files are fetched. To get a file or folder back, open it under Files." }
-        button.danger name="act" value="restore-app" { "Restore " (view.title(app)) }
-        div data-result data-own {}
-    };
+    let loss = "The app loses all changes since the chosen backup, and stops for a moment once the files are fetched. To get a file or folder \
+         back, open it under Files.";
+    let choice = select("Take the whole app back to", "snapshot", &options, "");
+    let label = format!("Restore {}", view.title(app));
     html! {
         @for note in &saved.notes { (note) }
         (super::backups::unsaved(view, Some(app)))
@@ -74,7 +72,7 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
                     a href=(link(&["backups", "volume", newest.subject(), &newest.id])) { "See its files" }
                 }
             }
-            @if !options.is_empty() { (Target(TO, &[("app", app)]).form("restore-app", "fields", fields)) }
+            @if !options.is_empty() { (Target(TO, &[("app", app)]).discard("restore-app", loss, choice, ("restore-app", &label))) }
             @else if saved.notes.is_empty() { p { "The app has no backup yet. " a href=(link(&["backups"])) { "See the backups" } } }
         }
     }

@@ -268,7 +268,7 @@ fn restore(view: &View<'_>, name: &str, (place, snapshot): &(BackupPlace, Snapsh
         @if is_in_use {
             p.note { "Stop what uses the volume first." }
         } @else {
-            (target.form("replace-form", "fields", html! { (board) button.danger name="act" value="replace" { "Restore " (view.words(name)) } }))
+            (target.question("replace-form", board.clone(), ("replace", &format!("Restore {}", view.words(name)))))
         }
     };
     let copy = html! { (input("Name", "name").value(&format!("{}-restored", name.rsplit('/').next().unwrap_or(name))).required()) (board) };

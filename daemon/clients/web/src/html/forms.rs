@@ -1,6 +1,5 @@
 //! Forms and their fields. `assets/forms.js` submits them; the button's value names the action.
 
-use super::parts::fold;
 use maud::{Markup, Render, html};
 
 /// Where a form is posted, and its hidden fields.
@@ -46,13 +45,8 @@ impl Target<'_> {
     }
 
     /// An action that explains its consequences first.
-    pub fn confirm(self, id: &str, means: &str, (act, label): (&str, &str)) -> Markup {
-        let content = html! { p { (means) } button.danger name="act" value=(act) { (label) } };
-        fold(
-            id,
-            &format!("{label} …"),
-            self.form(&format!("{id}-form"), "fields", content),
-        )
+    pub fn confirm(self, id: &str, means: &str, button: (&str, &str)) -> Markup {
+        self.discard(id, means, html! {}, button)
     }
 }
 

@@ -147,7 +147,7 @@ pub(crate) fn plan_of_restore(notes: &[String], request: &management::RestoreClu
             @if request.repository.starts_with("sftp:") {
                 input type="hidden" name="access" value=(request.access.reveal().to_string());
             }
-            button.first name="act" value="restore-cluster" { "Restore it all the same" }
+            button.danger name="act" value="restore-cluster" { "Restore it all the same" }
         }
     }
 }
