@@ -184,6 +184,15 @@ impl Backend {
             BackupAction::File => {
                 return process::output(&repository.job(Work::File { snapshot, path })).await;
             }
+            BackupAction::Inventory => {
+                let names = request.names.into_iter().collect();
+                return process::output(&repository.job(Work::Inventory {
+                    snapshot,
+                    path,
+                    names,
+                }))
+                .await;
+            }
             BackupAction::Folder => {
                 return process::output(&repository.job(Work::Folder { snapshot, path })).await;
             }

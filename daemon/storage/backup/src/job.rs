@@ -109,6 +109,15 @@ pub enum Work {
         /// The file's path.
         path: String,
     },
+    /// Lists the files in or below some entries of a folder.
+    Inventory {
+        /// The snapshot's id.
+        snapshot: String,
+        /// The folder's path.
+        path: String,
+        /// The names of the entries.
+        names: std::collections::BTreeSet<String>,
+    },
     /// Lists one folder.
     Folder {
         /// The snapshot's id.
@@ -317,6 +326,18 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
         }
         Work::Measure(restores) => json!(opened()?.measure(restores)?),
         Work::Folder { snapshot, path } => open_with(Report::default())?.content(snapshot)?.folder(path)?,
+        Work::Inventory {
+            snapshot,
+            path,
+            names,
+        } => {
+            open_with(Report::default())?.content(snapshot)?.inventory(
+                path,
+                names,
+                &mut std::io::stdout(),
+            )?;
+            return Ok(None);
+        }
         Work::File { snapshot, path } => {
             open_with(Report::default())?
                 .content(snapshot)?

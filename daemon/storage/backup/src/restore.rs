@@ -8,6 +8,7 @@
 //! the process if one can't be read, and only logs owners and attributes that can't be set.
 
 mod fetch;
+mod inventory;
 mod local;
 mod manifest;
 mod measure;

@@ -261,6 +261,30 @@ fn everything_that_a_volume_may_have_comes_back() {
 }
 
 #[test]
+fn an_inventory_has_the_files_below_the_named_entries() {
+    let board = Board::new();
+    let data = board.path("db/_data");
+    fs::create_dir_all(data.join("album/day")).unwrap();
+    for name in ["album/day/a", "other"] {
+        fs::write(data.join(name), "abc").unwrap();
+    }
+    let saved = board.save();
+    let content = board.open().content(&saved.id).unwrap();
+    let inventory = |folder: &str| {
+        let mut lines = Vec::<u8>::new();
+        content
+            .inventory(folder, &["album".to_owned()].into(), &mut lines)
+            .unwrap();
+        lines
+    };
+    let only: model::FileEntry = serde_json::from_slice(&inventory("/volumes/db/_data")).unwrap();
+    assert_eq!((only.name.as_str(), only.size), ("album/day/a", 3));
+    let modified = data.join(&only.name).metadata().unwrap().modified().unwrap();
+    assert_eq!(only.modified, model::Timestamp::try_from(modified).unwrap());
+    assert!(inventory("/volumes/db/_data/missing").is_empty());
+}
+
+#[test]
 fn an_entry_comes_back_with_its_own_metadata() {
     let board = Board::new();
     let (data, back) = (board.path("db/_data"), board.path("back"));

@@ -71,6 +71,9 @@ pub struct BackupRequest {
     pub cluster: Option<ClusterMark>,
     /// IDs of the snapshots to remove.
     pub snapshots: Vec<String>,
+    /// The entries of the folder `path` that an inventory covers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<String>,
 }
 
 /// A point at which the boards that save at one moment wait for each other.
@@ -110,6 +113,8 @@ pub enum BackupAction {
     File,
     /// Lists one folder.
     Folder,
+    /// Lists the files in or below some entries of a folder, one on each line.
+    Inventory,
     /// Removes chosen snapshots.
     Remove,
     /// Lets the board pass a barrier. Needs no repository.

@@ -111,7 +111,7 @@ pub async fn folder(
     }
 }
 
-/// The body of a request that reads a `file` or a `folder` of a volume's snapshot. `path` is relative to the volume.
+/// The body of a request that reads a `file`, a `folder` or an `inventory` of a volume's snapshot. `path` is relative to the volume.
 pub fn read_request(
     settings: &Settings,
     action: &str,
