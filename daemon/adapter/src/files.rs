@@ -11,6 +11,7 @@ use model::{FileChange, FileKind, FileListing, FileUpload, UnpackOptions, Unpack
 use server::Error;
 use server::backend::Stream;
 use server::backend::files::{Files, ListOptions};
+use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::sync::Arc;
 use volumes::VolumeFiles;
@@ -92,19 +93,24 @@ impl Files for Adapter {
         .await
     }
 
-    async fn read_file(&self, volume: &str, path: &str) -> Result<(u64, Stream<Bytes>), Error> {
+    async fn read_file(
+        &self,
+        volume: &str,
+        path: &str,
+        range: Range<u64>,
+    ) -> Result<(u64, Stream<Bytes>), Error> {
         let (files, path) = (
             self.backend.runtime.volumes().files(volume).await?,
             Arc::<str>::from(path),
         );
         let own = path.clone();
         let metadata = files.with(move |tree| Ok(tree.open(&own)?.metadata()?)).await?;
-        let (size, inode) = (metadata.len(), metadata.ino());
-        let pieces = futures::stream::iter((0..size).step_by(PIECE)).then(move |offset| {
-            let length = usize::try_from(size - offset).map_or(PIECE, |rest| rest.min(PIECE));
+        let (end, inode) = (metadata.len().min(range.end), metadata.ino());
+        let pieces = futures::stream::iter((range.start..end).step_by(PIECE)).then(move |offset| {
+            let length = usize::try_from(end - offset).map_or(PIECE, |rest| rest.min(PIECE));
             read_piece(files.clone(), (path.clone(), inode), offset, length)
         });
-        Ok((size, Box::pin(pieces)))
+        Ok((end.saturating_sub(range.start), Box::pin(pieces)))
     }
 
     async fn write_file(

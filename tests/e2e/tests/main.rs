@@ -81,6 +81,7 @@ mod page_first_minutes;
 mod page_hardware;
 mod page_icons;
 mod page_lost;
+mod page_photos;
 mod page_remedies;
 mod page_roles;
 mod page_settings;

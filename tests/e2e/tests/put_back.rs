@@ -23,7 +23,7 @@ fn a_folder_comes_back_beside_or_over_todays_files() -> Result<()> {
     inside(lab, volume, ALBUM)?;
     let browser = &mut page::open(lab, board)?;
     page::go(browser, "/files/photos/%2Falbum")?;
-    browser.click("#remove summary")?;
+    browser.click("#remove [value=remove]")?;
     browser.sees("This has no backup")?;
 
     Repository::init(lab, board)?;
@@ -82,9 +82,11 @@ fn by_the_command(lab: &Lab, volume: &Path, saved: &str) -> Result<()> {
 
 fn on_the_page(lab: &Lab, browser: &mut Browser, volume: &Path, saved: &str) -> Result<()> {
     page::go(browser, "/files/photos/%2Falbum-restored")?;
-    browser.until("document.querySelector('#remove')?.textContent.includes('This has no backup')")?;
+    browser.click("#remove [value=remove]")?;
+    browser.sees("This has no backup")?;
     page::go(browser, "/files/photos/%2Falbum")?;
-    browser.until("document.querySelector('#remove')?.textContent.includes('Only its backups stay')")?;
+    browser.click("#remove [value=remove]")?;
+    browser.sees("lacks 1 of these 3 files as they are now: day/3.jpg.")?;
 
     page::go(browser, "/backups/volume/photos")?;
     browser.click("[aria-label='Put back album']")?;

@@ -25,13 +25,14 @@ const STYLES: &str = concat!(
     include_str!("assets/styles/launcher.css"),
     include_str!("assets/styles/code.css"),
     include_str!("assets/styles/files.css"),
+    include_str!("assets/styles/gallery.css"),
     include_str!("assets/styles/remedies.css"),
     include_str!("assets/styles/settings.css"),
     include_str!("assets/styles/pending.css"),
 );
 
 /// The paths of the page's files, their types and their texts. The page loads the last script when a shell is opened.
-pub(crate) const FILES: [(&str, &str, &str); 21] = [
+pub(crate) const FILES: [(&str, &str, &str); 27] = [
     ("/page.css", "text/css; charset=utf-8", STYLES),
     ("/icon.svg", SVG, include_str!("assets/icon.svg")),
     ("/board.svg", SVG, include_str!("assets/board.svg")),
@@ -43,6 +44,12 @@ pub(crate) const FILES: [(&str, &str, &str); 21] = [
     ("/editor.js", SCRIPT, include_str!("assets/editor.js")),
     ("/edits.js", SCRIPT, include_str!("assets/edits.js")),
     ("/elements.js", SCRIPT, include_str!("assets/elements.js")),
+    ("/exif.js", SCRIPT, include_str!("assets/exif.js")),
+    ("/pictures.js", SCRIPT, include_str!("assets/pictures.js")),
+    ("/previews.js", SCRIPT, include_str!("assets/previews.js")),
+    ("/selection.js", SCRIPT, include_str!("assets/selection.js")),
+    ("/unpack.js", SCRIPT, include_str!("assets/unpack.js")),
+    ("/viewer.js", SCRIPT, include_str!("assets/viewer.js")),
     ("/files.js", SCRIPT, include_str!("assets/files.js")),
     ("/icons.js", SCRIPT, include_str!("assets/icons.js")),
     ("/pulls.js", SCRIPT, include_str!("assets/pulls.js")),

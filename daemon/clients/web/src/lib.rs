@@ -22,6 +22,7 @@ mod consent;
 mod credentials;
 mod downloads;
 mod failure;
+mod files;
 mod form;
 mod guard;
 mod headline;

@@ -5,6 +5,7 @@ use crate::actions::{self, Context};
 use crate::addresses;
 use crate::assets::{self, EDITION, tagged};
 use crate::consent;
+use crate::files;
 use crate::form::{Fields, Reply};
 use crate::guard::{BUNDLE, STACK, guard, host, with_body};
 use crate::html;
@@ -83,6 +84,8 @@ pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> 
         .route(BUNDLE, post(receive_bundle))
         .route("/upload/{node}/{volume}", put(upload))
         .route("/upload/{node}/{volume}/folder", put(upload_folder))
+        .route("/content/{node}/{volume}", get(files::routes::content))
+        .route("/unpack/{node}/{volume}", post(files::routes::unpack))
         .route("/download/{ticket}", get(download))
         .route("/logs/{kind}/{id}", get(log))
         .route("/shell/containers/{id}", post(shell_in))
@@ -372,6 +375,7 @@ async fn download(
     request: Request,
 ) -> Result<Response, Refusal> {
     let download = page.downloads.find(&ticket)?;
+    let range = request.headers().get(header::RANGE).cloned();
     if let Some(admission) = request
         .extensions()
         .get::<Admission>()
@@ -383,7 +387,7 @@ async fn download(
             .await
             .map_err(|refusal| Error::Unavailable(refusal.to_string()))?;
     }
-    Ok(download.respond().await?)
+    Ok(download.respond(range).await?)
 }
 
 /// The last lines of a log with their times, followed by new lines. With the query `download`: more lines, and no new ones.

@@ -254,6 +254,13 @@ const ROUTES: &[[&str; 4]] = &[
         "/upload/n1/a/folder?path=b",
         "",
     ],
+    [
+        "admin",
+        "GET /content/{node}/{volume}",
+        "/content/n1/a?path=b",
+        "",
+    ],
+    ["admin", "POST /unpack/{node}/{volume}", "/unpack/n1/a", "path=b"],
     ["anybody", "GET /download/{ticket}", "/download/expired", ""],
     ["admin", "POST /act/{kind}", "/act/storage", "act=prune"],
     ["admin", "POST /act/{kind}", "/act/backups", "act=run"],

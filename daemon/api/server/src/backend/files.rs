@@ -5,6 +5,7 @@ use crate::Error;
 use async_trait::async_trait;
 use bytes::Bytes;
 use model::{FileChange, FileListing, FileUpload, UnpackOptions, Unpacked, UploadStatus};
+use std::ops::Range;
 
 /// The part of a folder that is listed.
 #[derive(Clone, Debug, Default)]
@@ -46,8 +47,13 @@ pub trait Files: Send + Sync {
         options: UnpackOptions,
         archive: String,
     ) -> Result<Stream<Bytes>, Error>;
-    /// The size and the bytes of a file.
-    async fn read_file(&self, volume: &str, path: &str) -> Result<(u64, Stream<Bytes>), Error>;
+    /// The bytes that a file has within a range, and their number.
+    async fn read_file(
+        &self,
+        volume: &str,
+        path: &str,
+        range: Range<u64>,
+    ) -> Result<(u64, Stream<Bytes>), Error>;
     /// Takes one request of an upload.
     async fn write_file(
         &self,

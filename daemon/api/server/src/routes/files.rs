@@ -1,5 +1,6 @@
 //! The files in volumes, for `bramble files` and the web page. Docker has no such routes. Each board answers for its own volumes.
 
+use crate::Error;
 use crate::backend::files::ListOptions;
 use crate::state::ApiState;
 use axum::extract::{Path, Request, State};
@@ -60,14 +61,21 @@ async fn change(
     Ok(state.backend.change_files(&volume, change).await?)
 }
 
+fn byte_count(query: &Query, name: &str) -> Result<Option<u64>, Error> {
+    let parsed = query.text(name).map(str::parse::<u64>).transpose();
+    parsed.map_err(|_| Error::Invalid(format!("invalid {name}: expected a number of bytes")))
+}
+
 async fn read(
     State(state): State<ApiState>,
     Path(volume): Path<String>,
     query: Query,
 ) -> Result<Response, HttpError> {
+    let start = byte_count(&query, "offset")?.unwrap_or_default();
+    let end = start.saturating_add(byte_count(&query, "length")?.unwrap_or(u64::MAX));
     let (size, content) = state
         .backend
-        .read_file(&volume, query.text_or_empty("path"))
+        .read_file(&volume, query.text_or_empty("path"), start..end)
         .await?;
     let headers = [
         (header::CONTENT_TYPE, "application/octet-stream".to_owned()),

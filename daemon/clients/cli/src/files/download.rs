@@ -188,7 +188,10 @@ fn draft_of(target: &Path) -> PathBuf {
 async fn fetch(remote: &Remote<'_>, path: &str, to: impl io::Write) -> anyhow::Result<()> {
     remote
         .api_client
-        .download(api::read_file(&remote.place.node, &remote.place.volume, path), to)
+        .download(
+            api::read_file(&remote.place.node, &remote.place.volume, path, None, None),
+            to,
+        )
         .await
 }
 

@@ -1,6 +1,9 @@
 //! Actions on the files of a volume. Uploads have a route of their own.
 
-use super::{Context, operation};
+use super::{Context, operation, selection};
+use crate::downloads::{Content, Video};
+use crate::files::media;
+use crate::files::selection::Selection;
 use crate::form::{Fields, Reply};
 use crate::html;
 use crate::place::file_link;
@@ -8,7 +11,10 @@ use crate::refusal::{Refusal, at, of_workflow};
 use client::Upload;
 use management::{Import, OperationSpec, api};
 use model::errdefs::{Error, Reason};
-use model::{AccessRole, BackupPlace, FileChange, FileUpload, Replace, Timestamp, file_path};
+use model::{
+    AccessRole, BackupPlace, FileAttributes, FileChange, FileOwner, FileUpload, Protocol, Replace, Timestamp,
+    file_path,
+};
 use workflows::files::Place;
 use workflows::put_back::{self, Begun, IfPresent, Wanted};
 
@@ -49,7 +55,16 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
             String::new(),
             file_link(volume, path, &[&format!("search={}", form.text("search"))]),
         ),
-        "download" => context.download(path, api::read_file(&place.node, &place.volume, path)),
+        "download" => context.download(path, api::read_file(&place.node, &place.volume, path, None, None)),
+        "download-selected" => {
+            Box::pin(selection::download(context, Selection::of(place.clone(), form))).await?
+        }
+        "play" => play(context, &place, path).await?,
+        "set-permissions" => {
+            place.check_archives()?;
+            change(FileChange::SetAttributes(path.to_owned(), permissions(form)?)).await?;
+            "The permissions are saved.".into()
+        }
         "make-folder" => {
             let folder = file_path(path, form.required("name")?);
             change(FileChange::MakeFolder(folder.clone()))
@@ -64,9 +79,13 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
                 .map_err(at("to"))?;
             go("It has its new path.", to)
         }
-        "remove" => {
-            change(FileChange::Remove(path.to_owned())).await?;
-            go(&format!("{path} is deleted."), parent(path))
+        "remove" | html::deletion::AGREED => {
+            Box::pin(selection::remove(
+                context,
+                Selection::of(place.clone(), form),
+                form,
+            ))
+            .await?
         }
         "save" => {
             save(context, &place, form).await.map_err(at("text"))?;
@@ -89,6 +108,39 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
             operation::start(context, OperationSpec::Import(import)).await?
         }
         _ => return Err(form.unknown().into()),
+    })
+}
+
+async fn play(context: &Context, place: &Place, path: &str) -> Result<Reply, Error> {
+    let media_type =
+        media::video_type(path).ok_or_else(|| Error::Invalid(format!("{path} is not a video.")))?;
+    if place.protocol < Protocol::V4 {
+        return Err(Error::Conflict(
+            "The volume's board runs an older release. Update that board, or download the video.".to_owned(),
+        ));
+    }
+    let call = api::list_files(&place.node, &place.volume, path, None, None, true);
+    let size = context.engine.call(call).await?.entry.size;
+    let video = Video {
+        place: place.clone(),
+        path: path.to_owned(),
+        size,
+        media_type,
+    };
+    Ok(context.offer(path, Content::Video(video)))
+}
+
+fn permissions(form: &Fields) -> Result<FileAttributes, Refusal> {
+    let mode = u32::from_str_radix(form.text("mode"), 8)
+        .ok()
+        .filter(|mode| *mode <= 0o7777);
+    let mode = mode.ok_or_else(|| at("mode")(Error::invalid("Enter an octal mode, such as 644.")))?;
+    let owner = form.text("owner").parse::<FileOwner>();
+    let owner = owner.map_err(|_| at("owner")(Error::invalid("Enter two numbers, such as 1000:1000.")))?;
+    Ok(FileAttributes {
+        mode: Some(mode),
+        owner: Some(owner),
+        modified: None,
     })
 }
 

@@ -11,13 +11,14 @@ pub(crate) mod files;
 mod git;
 mod new_board;
 mod operation;
+mod selection;
 mod service;
 pub(crate) mod settings;
 mod storage;
 mod stores;
 mod upgrade;
 
-use crate::downloads::Download;
+use crate::downloads::{Content, Download};
 use crate::form::{Fields, Reply};
 use crate::page::Page;
 use crate::refusal::Refusal;
@@ -42,11 +43,20 @@ impl Context {
 
     /// Has the browser save the reply to a call under the last name of a path.
     fn download(&self, path: &str, call: management::api::Call<serde_json::Value>) -> Reply {
+        self.offer(path, Content::File(call))
+    }
+
+    /// Gives out a ticket for any content.
+    fn offer(&self, path: &str, content: Content) -> Reply {
         let (name, engine) = (
             path.rsplit('/').next().unwrap_or(path).to_owned(),
             self.engine.clone(),
         );
-        Reply::Download(self.page.downloads.offer(Download { name, call, engine }))
+        Reply::Download(self.page.downloads.offer(Download {
+            name,
+            content,
+            engine,
+        }))
     }
 
     fn require(&self, least: AccessRole) -> Result<(), Error> {

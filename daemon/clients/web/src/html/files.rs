@@ -1,10 +1,13 @@
 //! A volume's files: a folder with its uploads, or one file with its editor. For administrators.
 
-use super::forms::{Target, input};
+use super::forms::{Target, check_box, input};
+use super::gallery::{self, Gallery};
 use super::parts::{fold, head};
 use super::put_back::VolumeBackups;
 use super::volume;
+use crate::actions::files::parent;
 use crate::boards::size;
+use crate::files::media;
 use crate::lookups::{MAX_TEXT, Query};
 use crate::place::{escape, file_link, link};
 use crate::view::View;
@@ -51,10 +54,12 @@ pub(super) fn place(view: &View<'_>, volume: &str, rest: &[&str]) -> Option<Mark
             path,
         };
         Ok(html! {
+            (gallery::viewer())
             @match listing.entry.kind {
-                FileKind::Folder => (spot.folder(&listing, option("search="))),
+                FileKind::Folder => (spot.folder(&listing, ["search=", "after=", "layout="].map(|name| option(name).unwrap_or_default()))),
                 _ => (spot.file(&listing.entry)),
             }
+            (spot.permissions(&listing.entry))
             @if !listing.entry.name.is_empty() { (spot.changes(&listing.entry)) }
         })
     });
@@ -80,14 +85,19 @@ pub(super) fn trail(top: &str, path: &str, link: &dyn Fn(&str) -> String) -> Mar
     }
 }
 
-/// An entry of a folder. Without `href` it can't be opened.
-pub(super) fn row(view: &View<'_>, entry: &FileEntry, href: Option<String>) -> Markup {
-    let (class, about) = match entry.kind {
+/// An entry's class in the style sheet, and the text in its column of sizes.
+pub(super) fn class_and_size(entry: &FileEntry) -> (&'static str, String) {
+    match entry.kind {
         FileKind::File => ("file", size(entry.size)),
         FileKind::Folder => ("folder", String::new()),
         FileKind::Link => ("file", "link".to_owned()),
         FileKind::Other => ("file", "special".to_owned()),
-    };
+    }
+}
+
+/// An entry of a disk's folder. Without `href` it can't be opened.
+pub(super) fn row(view: &View<'_>, entry: &FileEntry, href: Option<String>) -> Markup {
+    let (class, about) = class_and_size(entry);
     html! {
         li class={ "row " (class) } {
             div { @match href { Some(href) => { a.name href=(href) { (entry.name) } } None => (entry.name) } }
@@ -108,19 +118,29 @@ impl Spot<'_> {
         [("volume", self.volume), ("path", self.path)]
     }
 
-    fn folder(&self, listing: &FileListing, search: Option<&str>) -> Markup {
+    fn gallery<'a>(&'a self, folder: &'a str) -> Gallery<'a> {
+        Gallery {
+            view: self.view,
+            volume: self.volume,
+            place: &self.place,
+            folder,
+        }
+    }
+
+    fn folder(&self, listing: &FileListing, [search, after, layout]: [&str; 3]) -> Markup {
         let (hidden, Place { node, volume, .. }) = (self.hidden(), &self.place);
         let target = Target(TO, &hidden);
-        let next = |after: &str| {
-            file_link(
-                self.volume,
-                self.path,
-                &[
-                    &format!("search={}", search.unwrap_or_default()),
-                    &format!("after={after}"),
-                ],
-            )
+        let page = |after: &str, layout: &str| {
+            let options = [
+                format!("search={search}"),
+                format!("after={after}"),
+                format!("layout={layout}"),
+            ];
+            file_link(self.volume, self.path, &options.each_ref().map(String::as_str))
         };
+        let is_grid = layout == "grid" || (layout != "list" && gallery::is_album(&listing.entries));
+        let (gallery, other) = (self.gallery(self.path), if is_grid { "list" } else { "grid" });
+        let whole = [hidden[0], hidden[1], ("all", "on")];
         html! {
             div.buttons #upload data-files={ "/upload/" (escape(node)) "/" (escape(volume)) } data-folder=(self.path) {
                 label.button.first { "Upload files" input.unseen type="file" multiple; }
@@ -128,17 +148,18 @@ impl Spot<'_> {
                 a.button href=(link(&["import", self.volume, self.path])) { "Copy from a disk" }
                 label.tick { input type="checkbox"; "Replace files" }
             }
-            @if search.is_some() || listing.entries.len() >= MANY {
-                (target.line("find", &input("Search this folder", "search").kind("search").value(search.unwrap_or_default()), ("search", "Search")))
+            @if !search.is_empty() || listing.entries.len() >= MANY {
+                (target.line("find", &input("Search this folder", "search").kind("search").value(search), ("search", "Search")))
             }
             @if listing.entries.is_empty() {
-                p.none { @if search.is_some() { "No name matches." } @else { "This folder is empty. Drop files or folders here." } }
+                p.none { @if !search.is_empty() { "No name matches." } @else if !after.is_empty() { "This folder has no further files." } @else { "This folder is empty. Drop files or folders here." } }
             } @else {
-                ul.rows.entries #entries {
-                    @for entry in &listing.entries { (row(self.view, entry, Some(file_link(self.volume, &file_path(self.path, &entry.name), &[])))) }
-                }
+                (gallery.selection_bar(search, html! { a.button href=(page(after, other)) { "Show as " (other) } }))
+                (gallery.entries(&listing.entries, is_grid, true))
             }
-            @if let Some(after) = &listing.next { a.button #next href=(next(after)) { "Next page (" (listing.more) " more)" } }
+            @if let Some(next) = &listing.next { a.button #next href=(page(next, layout)) { "Next page (" (listing.more) " more)" } }
+            @if !after.is_empty() { a.button #first-page href=(page("", layout)) { "First page" } }
+            @if !listing.entries.is_empty() { (Target(TO, &whole).buttons("download-folder", &[("download-selected", "Download this folder")])) }
             (fold("new-folder", "New folder …", target.line("new-folder-form", &input("Name", "name").required(), ("make-folder", "Make"))))
             @if let Some(choice) = VolumeBackups::of(self.view, volume).choice(self.view) {
                 (fold("put-back", "Put back a deleted file or folder …", html! {
@@ -161,6 +182,8 @@ impl Spot<'_> {
                 p.quiet { (size(entry.size)) " · " (self.view.time(entry.modified)) }
                 (target.buttons("download", &[("download", "Download")]))
             }
+            @if gallery::medium(entry).is_some() { (self.gallery(parent(self.path)).entries(std::slice::from_ref(entry), true, false)) }
+            @if let Some(stem) = media::archive_stem(self.path) { (self.unpacking(stem)) }
             @if entry.size <= MAX_TEXT as u64 { (self.editor(entry).unwrap_or_else(|note| note)) }
             @if let Some(choice) = VolumeBackups::of(self.view, &self.place.volume).choice(self.view) {
                 (fold("put-back", "Put back an earlier version …", target.fields("put-back-form", choice, ("put-back", "Put back"))))
@@ -170,7 +193,7 @@ impl Spot<'_> {
 
     /// The browser never redraws the form, so its text stays with its version.
     fn editor(&self, entry: &FileEntry) -> Result<Markup, Markup> {
-        let content = api::read_file(&self.place.node, &self.place.volume, self.path).uri;
+        let content = api::read_file(&self.place.node, &self.place.volume, self.path, None, None).uri;
         let text: Option<String> = self.view.get(Query::Text(content, entry.modified))?;
         Ok(html! {
             @if let Some(text) = text.filter(|text| is_editable(text)) {
@@ -185,18 +208,65 @@ impl Spot<'_> {
         })
     }
 
+    /// `assets/unpack.js` submits the form.
+    fn unpacking(&self, folder: &str) -> Markup {
+        if self.place.check_archives().is_err() {
+            return html! { p.note { "To unpack this archive, update the volume's board." } };
+        }
+        let action = format!(
+            "/unpack/{}/{}",
+            escape(&self.place.node),
+            escape(&self.place.volume)
+        );
+        html! {
+            form.fields #unpack method="post" action=(action) data-top=(file_link(self.volume, "", &[])) {
+                input type="hidden" name="path" value=(self.path);
+                (input("Unpack into the folder", "into").value(folder).required())
+                (check_box("Replace files of the same names", "replace", false))
+                button.first { "Unpack" }
+                p.note role="status" data-own hidden {}
+            }
+        }
+    }
+
+    fn permissions(&self, entry: &FileEntry) -> Markup {
+        let content = match (entry.mode, entry.owner) {
+            _ if entry.kind == FileKind::Link => return html! {},
+            (Some(mode), Some(owner)) => {
+                let mode = format!("{:03o}", mode | entry.special_mode.unwrap_or_default());
+                let hint = match entry.kind {
+                    FileKind::Folder => {
+                        "755 lets everyone look inside, and 700 only the owner. The folder's files stay as they are."
+                    }
+                    _ => "644 lets everyone read, 600 only the owner, and 755 makes it a program.",
+                };
+                let owner = owner.to_string();
+                let fields = html! {
+                    (input("Mode", "mode").value(&mode).hint(hint).required())
+                    (input("Owner", "owner").value(&owner).hint("The numbers of the user and the group.").required())
+                };
+                Target(TO, &self.hidden()).fields("permissions-form", fields, ("set-permissions", "Save"))
+            }
+            _ => html! { p { "To change modes and owners, update the volume's board." } },
+        };
+        fold("permissions", "Permissions …", content)
+    }
+
     fn changes(&self, entry: &FileEntry) -> Markup {
         let hidden = self.hidden();
         let target = Target(TO, &hidden);
-        let volume = &self.place.volume;
-        let left = VolumeBackups::of(self.view, volume).left_of(self.view, volume, self.path);
-        let means = match entry.kind {
-            FileKind::Folder => format!("The folder is deleted with all that is in it. {left}"),
-            _ => left,
-        };
+        let name = escape(&entry.name);
+        let selected = [
+            ("volume", self.volume),
+            ("path", parent(self.path)),
+            ("names", name.as_str()),
+        ];
         html! {
             (fold("rename", "Rename or move …", target.line("rename-form", &input("New path", "to").value(self.path).required(), ("rename", "Rename"))))
-            (target.confirm("remove", &means, ("remove", &format!("Delete {}", entry.name))))
+            (Target(TO, &selected).form("remove", "fields", html! {
+                button.danger name="act" value="remove" { "Delete " (entry.name) " …" }
+                div data-result data-own {}
+            }))
         }
     }
 }

@@ -1,15 +1,15 @@
-//! Putting files back: the choice of a backup at either place, the files in a backup, and what the backups have of a file that is to be deleted.
+//! Putting files back: the choice of a backup at either place, and the files in a backup.
 
 use super::forms::{Target, select};
 use super::parts::joined;
 use super::{backups, files};
-use crate::actions::files::{parent, snapshot_field};
+use crate::actions::files::snapshot_field;
 use crate::boards::size;
 use crate::lookups::Query;
 use crate::place::link;
 use crate::view::View;
 use maud::{Markup, html};
-use model::{BackupPlace, Snapshot, file_name_bytes};
+use model::{BackupPlace, Snapshot};
 use serde_json::Value;
 
 /// A volume's backups at all places.
@@ -66,43 +66,6 @@ impl VolumeBackups {
             .collect();
         (!options.is_empty()).then(|| select("From the backup of", "snapshot", &options, ""))
     }
-
-    /// What is left of a path once it is deleted.
-    pub fn left_of(&self, view: &View<'_>, volume: &str, path: &str) -> String {
-        const UNKNOWN: &str = "This may have no backup: the backups have not been read.";
-        let Some((place, last)) = self.own().next() else {
-            let none = "This has no backup, and is lost for good.";
-            return if self.notes.is_empty() { none } else { UNKNOWN }.to_owned();
-        };
-        let folder = parent(path).trim_start_matches('/').to_owned();
-        let Ok(listing) =
-            view.get::<Value>(Query::Folder(*place, last.id.clone(), volume.to_owned(), folder))
-        else {
-            return UNKNOWN.to_owned();
-        };
-        let time = backups::time(view, last);
-        match is_listed(&listing, path) {
-            Some(true) => {
-                format!("Only its backups stay. The last one is of {time}, and lacks later changes.")
-            }
-            Some(false) if self.own().count() == 1 => {
-                format!("This has no backup: the backup of {time} lacks it.")
-            }
-            Some(false) => format!(
-                "This has no backup, except perhaps an old one: the last backup, of {time}, lacks it."
-            ),
-            None => format!("This has no backup if it was added after {time}."),
-        }
-    }
-}
-
-/// Whether the listing of a path's folder has the path; none if the listing is too long to tell.
-fn is_listed(listing: &Value, path: &str) -> Option<bool> {
-    let name = file_name_bytes(path.trim_end_matches('/').rsplit('/').next().unwrap_or_default());
-    let name = String::from_utf8_lossy(&name);
-    let mut entries = listing["Entries"].as_array().into_iter().flatten();
-    let is_there = entries.any(|entry| entry["Name"] == *name);
-    (is_there || listing["More"].as_u64().unwrap_or_default() == 0).then_some(is_there)
 }
 
 /// The question if the volume has the path today.
@@ -169,20 +132,5 @@ pub(super) fn folder(
             }
             Err(note) => (note),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    #[test]
-    fn only_a_whole_listing_shows_that_a_file_has_no_backup() {
-        let listing = |more: u64| json!({ "Entries": [{ "Name": "a.jpg" }], "More": more });
-        assert_eq!(is_listed(&listing(5), "/album/a.jpg"), Some(true));
-        assert_eq!(is_listed(&listing(0), "/album/b.jpg"), Some(false));
-        assert_eq!(is_listed(&Value::Null, "/album/a.jpg"), Some(false));
-        assert_eq!(is_listed(&listing(5), "/album/b.jpg"), None);
     }
 }

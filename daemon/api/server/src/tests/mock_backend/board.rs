@@ -170,7 +170,12 @@ impl Files for MockBackend {
     async fn unpack_stored(&self, volume: &str, _: UnpackOptions, _: String) -> Result<Stream<Bytes>, Error> {
         Err(Error::not_found(volume))
     }
-    async fn read_file(&self, volume: &str, _: &str) -> Result<(u64, Stream<Bytes>), Error> {
+    async fn read_file(
+        &self,
+        volume: &str,
+        _: &str,
+        _: std::ops::Range<u64>,
+    ) -> Result<(u64, Stream<Bytes>), Error> {
         Err(Error::not_found(volume))
     }
     async fn write_file(&self, volume: &str, _: FileUpload, _: Stream<Bytes>) -> Result<UploadStatus, Error> {
