@@ -259,7 +259,10 @@ async fn act(State(page): State<Arc<Page>>, request: Request) -> Result<Reply, R
     });
     Ok(match (done.await.map_err(Error::internal)??, names) {
         (Reply::Said(message), Some(names)) => Reply::Said(names.words(&message)),
-        (Reply::Question(risks, token), Some(names)) => Reply::Question(names.words(&risks), token),
+        (Reply::Question(risks, token), Some(names)) => {
+            let risks: Vec<String> = risks.lines().map(|risk| names.words(risk)).collect();
+            Reply::Question(risks.join("\n"), token)
+        }
         (Reply::Go(message, place), Some(names)) => Reply::Go(names.words(&message), place),
         (reply, _) => reply,
     })

@@ -74,7 +74,8 @@ fn overview(view: &View<'_>, app: &App<'_>) -> Markup {
         (conditions::section(view, "attention", false, &is_own))
         @if !is_first_download {
             @match view.app_status(app.name) {
-                Ok(_) => (whole_app::card(view, app)),
+                Ok(Some(_)) => (whole_app::card(view, app)),
+                Ok(None) => {}
                 Err(note) => { div.card #whole-app-pending { (note) } }
             }
             @if view.is_admin() { (updates(view, app)) }
