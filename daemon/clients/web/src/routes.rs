@@ -51,7 +51,7 @@ const MAX_ACTION: usize = 3 * apps::MAX_SOURCE;
 /// The actions whose messages name apps, services or volumes. The names of files, secrets and boards must stay as they are.
 const ABOUT_APPS: [&str; 7] = [
     STACK,
-    "/act/apps",
+    "/act/app",
     "/act/containers",
     "/act/git",
     "/act/services",
