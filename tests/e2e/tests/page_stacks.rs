@@ -297,7 +297,7 @@ pub fn a_ready_app_is_found_and_installed(lab: &Lab) -> Result<()> {
     contains(&docker(board, "service ls")?, "pi-hole_")?;
     an_edited_app_takes_the_catalogs_file(lab, browser)?;
     page::go(browser, "/apps/pi-hole/settings")?;
-    remove(browser, "pi-hole")?;
+    remove(browser, "Pi-hole")?;
     page::has_no_complaints(browser)
 }
 

@@ -48,7 +48,7 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(600);
 const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The largest form of an action, in bytes: an app's files, with every byte escaped.
 const MAX_ACTION: usize = 3 * apps::MAX_SOURCE;
-/// The actions whose messages name apps, services or volumes. The names of files, secrets and boards must stay as they are.
+/// The path prefixes of actions whose messages name apps, services or volumes. Names of files, secrets and boards stay as they are.
 const ABOUT_APPS: [&str; 7] = [
     STACK,
     "/act/app",

@@ -19,8 +19,6 @@ const HUES: [&str; 8] = [
 pub(crate) struct Icon {
     media_type: &'static str,
     pub(super) bytes: Bytes,
-    /// True of a glyph or letter, which the app's own icon may soon replace.
-    is_stand_in: bool,
 }
 
 impl Icon {
@@ -45,47 +43,33 @@ impl Icon {
         Some(Self {
             media_type,
             bytes: Bytes::copy_from_slice(bytes),
-            is_stand_in: false,
         })
-    }
-
-    pub(super) fn stand_in(svg: Bytes) -> Self {
-        Self {
-            media_type: SVG,
-            bytes: svg,
-            is_stand_in: true,
-        }
-    }
-
-    /// A title's first letter on its colour.
-    pub fn letter(title: &str) -> Self {
-        let (letter, hue) = initial(title);
-        let svg = html! {
-            svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 48 48" {
-                rect width="48" height="48" rx="11" fill=(HUES[hue]) {}
-                text x="24" y="32.5" fill="#fff" font-family="system-ui, sans-serif" font-size="24" font-weight="600" text-anchor="middle" { (letter) }
-            }
-        };
-        Self::stand_in(svg.into_string().into())
     }
 }
 
 impl IntoResponse for Icon {
     fn into_response(self) -> Response {
-        let caching = if self.is_stand_in {
-            "private, max-age=30"
-        } else {
-            "private, max-age=3600"
-        };
         let headers = [
             (header::CONTENT_TYPE, self.media_type),
             (header::CONTENT_SECURITY_POLICY, POLICY),
             (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-            (header::CACHE_CONTROL, caching),
+            (header::CACHE_CONTROL, "private, max-age=3600"),
             (header::VARY, "authorization"),
         ];
         (headers, self.bytes).into_response()
     }
+}
+
+/// A title's first letter on its colour, as SVG.
+pub(crate) fn letter(title: &str) -> String {
+    let (letter, hue) = initial(title);
+    let svg = html! {
+        svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 48 48" {
+            rect width="48" height="48" rx="11" fill=(HUES[hue]) {}
+            text x="24" y="32.5" fill="#fff" font-family="system-ui, sans-serif" font-size="24" font-weight="600" text-anchor="middle" { (letter) }
+        }
+    };
+    svg.into_string()
 }
 
 /// A title's first letter or digit in upper case, and the number of its colour.
@@ -111,7 +95,7 @@ mod tests {
         assert_eq!(media_type(b"\x89PNG<script>"), Some("image/png"));
         assert_eq!(media_type(b"\0\0\x01\0"), Some("image/x-icon"));
         assert_eq!(media_type(b"<?xml?>\n<!-- logo --><svg/>"), Some(SVG));
-        assert_eq!(media_type(&Icon::letter("<b>").bytes), Some(SVG));
+        assert_eq!(media_type(letter("<b>").as_bytes()), Some(SVG));
         for other in ["", "svg", "<!doctype html><html><svg/>"] {
             assert_eq!(media_type(other.as_bytes()), None, "{other}");
         }

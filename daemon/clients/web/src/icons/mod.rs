@@ -7,7 +7,7 @@ mod image;
 mod links;
 mod site;
 
-pub(crate) use image::{Icon, initial};
+pub(crate) use image::{Icon, initial, letter};
 
 use crate::cluster::ClusterState;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -46,12 +46,6 @@ impl Icons {
             cache: Mutex::default(),
             turn: tokio::sync::Mutex::default(),
         }
-    }
-
-    /// [`Self::own`], or else the glyph of a built-in app.
-    pub async fn of_app(&self, state: &ClusterState, app: &str) -> Option<Icon> {
-        let own = self.own(state, app).await;
-        own.or_else(|| apps::ready::icon(app).map(|svg| Icon::stand_in(svg.into())))
     }
 
     /// The icon from an app's store or web page. An app keeps its last icon while it sleeps or fails.
@@ -202,7 +196,11 @@ mod tests {
         let (mut cache, now) = (Cache::default(), Instant::now());
         for (app, size) in [("a", 10), ("b", MAX_BYTES / 2), ("c", MAX_BYTES / 2)] {
             assert!(cache.begin(app, now));
-            cache.finish(app, Outcome::Found(Icon::stand_in(vec![0_u8; size].into())), now);
+            cache.finish(
+                app,
+                Outcome::Found(Icon::sniff(&b"GIF8".repeat(size / 4)).unwrap()),
+                now,
+            );
         }
         assert_eq!(
             ["a", "b", "c"].map(|app| cache.is_settled(app, now)),

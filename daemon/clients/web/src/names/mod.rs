@@ -21,8 +21,10 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct Names {
     /// The app of each service and container.
     members: BTreeMap<String, String>,
-    /// The apps that the store has, each with its origin unless the app is built in or the owner's own.
+    /// The apps that the API lists, each with its origin unless the app is built in or the owner's own.
     origins: BTreeMap<String, Option<Origin>>,
+    /// The host names, which tell volumes of one name apart: `home-1/gitea_data`.
+    boards: Vec<String>,
     read_at: Option<Instant>,
 }
 
@@ -42,6 +44,7 @@ impl Names {
         let is_fresh = members == self.members && self.read_at.is_some_and(|at| at.elapsed() < MAX_AGE);
         if state.silence.is_none() && !is_fresh {
             (self.members, self.read_at) = (members, Some(Instant::now()));
+            self.boards = Vec::from_iter(state.nodes.iter().map(|node| node.description.hostname.clone()));
             let _timeout = tokio::time::timeout(TIMEOUT, Box::pin(self.read_origins(engine))).await;
         }
         self
@@ -58,8 +61,7 @@ impl Names {
                 .deployed
                 .as_ref()
                 .and_then(|deployed| deployed.origin.as_deref());
-            let origin = id.filter(|id| apps::ready::icon(id).is_none()).map(|id| {
-                let (store, app) = id.split_once('/').unwrap_or((OWN_STORE, id));
+            let origin = id.and_then(store_of).map(|(store, app)| {
                 let old = known.remove(&status.app.name).flatten();
                 let same = old.filter(|old| old.store == store && old.app == app);
                 Origin {
@@ -128,6 +130,12 @@ impl Names {
             .map(|(at, _)| (&name[..at], &name[at + 1..]));
         splits.find(|(app, part)| !part.is_empty() && !part.contains(['/', '.', ':', '=']) && is_stack(app))
     }
+}
+
+/// The store and the app in the origin `STORE/APP` or `APP`; none for a built-in app.
+pub(crate) fn store_of(origin: &str) -> Option<(&str, &str)> {
+    let is_built_in = apps::ready::icon(origin).is_some();
+    (!is_built_in).then(|| origin.split_once('/').unwrap_or((OWN_STORE, origin)))
 }
 
 fn members(state: &ClusterState) -> BTreeMap<String, String> {

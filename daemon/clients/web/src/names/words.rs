@@ -44,6 +44,11 @@ impl Names {
 
     /// The owner's name, if the word names an app or one of its parts.
     fn name(&self, word: &str, before: &str) -> Option<String> {
+        if let Some((board, volume)) = word.split_once('/')
+            && self.boards.iter().any(|known| known == board)
+        {
+            return Some(format!("{} on {board}", self.part(volume)?));
+        }
         let name = service_of_task(word).unwrap_or(word);
         let means_app =
             name != word || BEFORE_APP.contains(&before) || ["app", "service", "container"].contains(&before);
@@ -115,6 +120,7 @@ mod tests {
             members: members
                 .map(|(name, app)| (name.to_owned(), app.to_owned()))
                 .into(),
+            boards: vec!["home-1".to_owned()],
             ..Names::default()
         }
     }
@@ -123,6 +129,7 @@ mod tests {
     fn messages_name_apps_and_no_tasks_or_digests() {
         for (text, expected) in [
             ("gitea_gitea", "Gitea"),
+            ("home-1/gitea_data", "Gitea's data on home-1"),
             ("service gitea_db", "Gitea's db"),
             ("my_blog_web, my_blog_old_posts", "my_blog, my_blog's old posts"),
             ("container shop-db-1", "shop's db"),
