@@ -26,6 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct OciRuntime {
     /// crun's version, if crun is used.
     pub crun: Option<String>,
+    pub runc: versions::CachedVersion,
     pub filters: SeccompCache,
 }
 
