@@ -5,6 +5,10 @@ use std::time::Duration;
 
 /// The largest size that is assumed for an app that has not been measured.
 const MAX_GUESS: u64 = 1 << 30;
+/// A growing app asks others to yield when fewer bytes would be left.
+const MIN_HEADROOM: u64 = 32 << 20;
+/// A starting app also reads its files, so it wants one part in this many of its size for the page cache.
+const CACHE_PARTS: u64 = 3;
 /// How long a waking app waits for apps that are in use.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a waking app waits for apps that are stopping or starting.
@@ -28,14 +32,26 @@ impl Board {
             available >= need.saturating_add(claimed) || waited >= TIMEOUT || !(is_changing || may_yield);
         if starts && let Some(state) = self.apps.get_mut(app) {
             state.claim = need;
+            self.keep_headroom(app, available);
         } else if available < need {
             self.ask_to_yield(app);
         }
         starts
     }
 
+    /// Asks another app to yield if the board would be nearly full once `app` has reached its size. The app does not wait for that.
+    ///
+    /// On a full board, the kernel evicts the files of running programs. Starts and stops then take many times as long.
+    pub fn keep_headroom(&mut self, app: &str, available: u64) {
+        let Some(state) = self.apps.get(app) else { return };
+        let left = available.saturating_sub(state.claim.saturating_sub(state.memory));
+        if left < MIN_HEADROOM.max(state.claim / CACHE_PARTS) {
+            self.ask_to_yield(app);
+        }
+    }
+
     /// Asks the longest-idle app to sleep for the sake of `app`, unless memory is already being freed.
-    pub fn ask_to_yield(&mut self, app: &str) {
+    fn ask_to_yield(&mut self, app: &str) {
         if !self
             .apps
             .iter()

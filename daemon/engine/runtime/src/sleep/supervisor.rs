@@ -25,8 +25,6 @@ const YIELD_WINDOW: Duration = Duration::from_millis(200);
 const ROOM_INTERVAL: Duration = Duration::from_millis(50);
 /// A program may still grow for this long after its start.
 const GROWTH_TIME: Duration = Duration::from_secs(3);
-/// A growing app asks others to yield when fewer bytes are available.
-const LOW_MEMORY: u64 = 32 << 20;
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 
 struct Supervisor {
@@ -279,12 +277,10 @@ impl Supervisor {
                 app.claim = 0;
             }
         });
-        if has_grown
-            && run_blocking(usage::available_memory)
-                .await?
-                .is_some_and(|bytes| bytes < LOW_MEMORY)
-        {
-            self.engine.sleep.change(|board| board.ask_to_yield(&self.app));
+        if has_grown && let Some(available) = run_blocking(usage::available_memory).await? {
+            self.engine
+                .sleep
+                .change(|board| board.keep_headroom(&self.app, available));
         }
         Ok(())
     }

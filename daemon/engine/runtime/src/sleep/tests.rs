@@ -141,6 +141,15 @@ fn only_the_longest_idle_app_yields_its_memory() {
 }
 
 #[test]
+fn an_app_that_barely_fits_starts_at_once_while_another_yields() {
+    for (available, yields) in [(340 * MB, true), (420 * MB, false)] {
+        let mut board = crowded();
+        assert!(board.claim_room("wanted", available, Duration::ZERO));
+        assert_eq!(board.apps["old"].is_asked_to_yield, yields);
+    }
+}
+
+#[test]
 fn an_app_starts_without_room_if_the_others_stay_in_use() {
     let mut board = crowded();
     for name in ["old", "recent"] {
