@@ -5,10 +5,9 @@ use model::{BoardReport, Condition, ConditionKind, Node, NodeId, Severity, Subje
 use std::collections::BTreeMap;
 
 /// The scheduler's terms in messages, and the owner's.
-const TERMS: [(&str, &str); 6] = [
+const TERMS: [(&str, &str); 5] = [
     ("data partition", "card"),
     ("; no new tasks", ""),
-    ("tasks are running", "copies are running"),
     ("task: non-zero exit", "the program ended with an error"),
     ("no suitable node", "no board can run it"),
     ("it waits: ", "it waits for its data: "),

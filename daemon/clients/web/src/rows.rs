@@ -24,10 +24,6 @@ const RECENT: i64 = 600;
 pub(crate) const STARTING: &str = "starting";
 /// For what has lasted less than a minute.
 const JUST_NOW: &str = "just now";
-/// Container ports that serve no web page: file sharing, mail, DNS, message brokers, databases.
-const NO_PAGE: [u16; 18] = [
-    21, 22, 25, 53, 110, 139, 143, 445, 465, 554, 587, 993, 1883, 3306, 5432, 6379, 8883, 27017,
-];
 
 /// A service or a container.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -425,14 +421,9 @@ impl Port {
     }
 
     pub fn new(published: u16, target: u16, protocol: &str, host: &str) -> Self {
-        let scheme = if [443, 8443, 9443].contains(&target) {
-            "https"
-        } else {
-            "http"
-        };
-        let is_page = protocol == "tcp" && !NO_PAGE.contains(&target);
+        let page = ServicePage::guess(published, target).filter(|_| protocol == "tcp");
         Self {
-            url: is_page.then(|| format!("{scheme}://{}:{published}/", in_url(host))),
+            url: page.map(|page| page.at(in_url(host))),
             text: match protocol {
                 "tcp" => published.to_string(),
                 _ => format!("{published}/{protocol}"),

@@ -2,8 +2,9 @@
 
 use super::lost::Lost;
 use super::parts::{self, with_commands};
-use super::remedies;
+use super::{notes, remedies};
 use crate::conditions::{level, plain};
+use crate::place::escape;
 use crate::rows::lasting;
 use crate::view::View;
 use maud::{Markup, html};
@@ -12,6 +13,8 @@ use std::collections::BTreeSet;
 
 /// The most conditions in a list: a lost board may take hundreds of services with it.
 const MAX_SHOWN: usize = 20;
+/// The ID of the section whose entries can be dismissed.
+const HINTS: &str = "hints";
 
 /// The conditions that pass a filter, or empty markup. `has_steps` is false on the subject's own place, which has some remedies itself.
 pub(super) fn section(
@@ -52,7 +55,7 @@ pub(super) fn section(
             @for condition in all.iter().take(MAX_SHOWN) {
                 @match losses.iter().find(|lost| lost.condition == *condition) {
                     Some(lost) => (lost_entry(view, lost, has_steps)),
-                    None => (entry(view, condition, has_steps)),
+                    None => (entry(view, condition, has_steps, id == HINTS)),
                 }
             }
             @if all.len() > MAX_SHOWN { li.row { p.quiet { "And " (all.len() - MAX_SHOWN) " more: see docker info." } } }
@@ -61,11 +64,11 @@ pub(super) fn section(
     html! { @if !all.is_empty() { (parts::section(id, title, list)) } }
 }
 
-fn heading(view: &View<'_>, condition: &Condition, text: &str) -> Markup {
+fn heading(view: &View<'_>, condition: &Condition, text: &str, before_time: &str) -> Markup {
     html! {
         h3 class={ "state " (level(condition).class()) } {
             (text)
-            @if let Some(since) = condition.since { " " span.quiet title={ "Since " (view.time(since)) } { "· " (lasting(since, view.now)) } }
+            @if let Some(since) = condition.since { " " span.quiet title={ "Since " (view.time(since)) } { (before_time) (lasting(since, view.now)) } }
         }
     }
 }
@@ -78,28 +81,31 @@ fn details(condition: &Condition) -> Markup {
 fn lost_entry(view: &View<'_>, lost: &Lost<'_>, has_steps: bool) -> Markup {
     html! {
         li.row.entry.lost-part id={ "lost-" (remedies::id(lost.condition)) } {
-            div { (heading(view, lost.condition, &lost.heading(view))) }
+            div { (heading(view, lost.condition, &lost.heading(view), "Offline ")) }
             (lost.remedies(view, has_steps))
             (details(lost.condition))
         }
     }
 }
 
-fn entry(view: &View<'_>, condition: &Condition, has_steps: bool) -> Markup {
+fn entry(view: &View<'_>, condition: &Condition, has_steps: bool, can_dismiss: bool) -> Markup {
+    // The key leaves out the message, whose figures change.
+    let key = can_dismiss.then(|| format!("{}:{}", condition.kind.as_str(), escape(&condition.subject.name)));
     let has_remedy = condition
         .remedy
         .as_ref()
         .is_some_and(|remedy| remedy.action != RemedyAction::Unknown);
     html! {
-        li.row.entry {
+        li.row.entry data-note=[key] {
             div {
-                (heading(view, condition, &title(view, condition)))
+                (heading(view, condition, &title(view, condition), ""))
                 p { (with_commands(&view.words(&plain(&condition.message)))) @if condition.blocks_scheduling { " · no app can start there" } }
                 @if !condition.advice.is_empty() {
                     @if has_remedy { (details(condition)) } @else { p.quiet { "What to do: " (with_commands(&condition.advice)) } }
                 }
             }
             (remedies::button(view, condition, !has_steps))
+            @if can_dismiss { (notes::dismiss()) }
         }
     }
 }
