@@ -33,6 +33,8 @@ const ARGUMENTS: [&str; 11] = [
     "--hide-scrollbars",
     "about:blank",
 ];
+/// Makes Inter the system's font. Inter resembles the fonts of phones and laptops, while a server's DejaVu is wider.
+const FONTS: &str = "<fontconfig><alias binding='strong'><family>sans-serif</family><prefer><family>Inter</family></prefer></alias></fontconfig>";
 
 /// A width and a height, in CSS's pixels.
 pub type Screen = (u32, u32);
@@ -90,13 +92,16 @@ impl Browser {
 
     fn start(lab: &Lab, profile: TempDir, arguments: &[&str]) -> Result<Self> {
         lab::setup::browser()?;
+        let fonts = profile.path().join(".config/fontconfig");
+        fs::create_dir_all(&fonts)?;
+        fs::write(fonts.join("fonts.conf"), FONTS)?;
         let mut child = Command::new("nsenter")
             .arg(format!("--net={}", lab.switch().display()))
             .args(["sh", "-c", WITH_PIPES, "chromium"])
             .arg(format!("--user-data-dir={}", profile.path().display()))
             .args(arguments)
             .args(ARGUMENTS)
-            // The database of authorities is in the home folder.
+            // The database of authorities and the choice of fonts are in the home folder.
             .env("HOME", profile.path())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -289,6 +294,17 @@ impl Browser {
         self.until(&format!("document.body.innerText.includes({})", json!(text)))
     }
 
+    /// Waits until the first element that a selector finds is visible.
+    ///
+    /// # Errors
+    /// If it is not visible in time.
+    pub fn shows(&mut self, selector: &str) -> Result<()> {
+        self.until(&format!(
+            "document.querySelector({})?.checkVisibility()",
+            json!(selector)
+        ))
+    }
+
     /// All that is to be read.
     ///
     /// # Errors
@@ -356,6 +372,21 @@ impl Browser {
         let field = self.call("Runtime.evaluate", &field)?;
         let chosen = json!({ "files": [file], "objectId": field["result"]["objectId"] });
         self.call("DOM.setFileInputFiles", &chosen).map(drop)
+    }
+
+    /// Drags a file or folder onto the window.
+    ///
+    /// # Errors
+    /// If the browser does not take it.
+    pub fn drop_file(&mut self, file: &Path) -> Result<()> {
+        let data = json!({ "items": [], "files": [file], "dragOperationsMask": 1 });
+        for kind in ["dragEnter", "dragOver", "drop"] {
+            self.call(
+                "Input.dispatchDragEvent",
+                &json!({ "type": kind, "x": 100, "y": 100, "data": data }),
+            )?;
+        }
+        Ok(())
     }
 
     /// Clicks a button, and waits for the file that the browser saves.
@@ -436,10 +467,7 @@ impl Browser {
     }
 
     /// The window as a PNG file, in Base64.
-    ///
-    /// # Errors
-    /// If the browser sends no picture.
-    pub fn screenshot(&mut self) -> Result<String> {
+    pub(crate) fn screenshot(&mut self) -> Result<String> {
         let taken = self.call("Page.captureScreenshot", &json!({}))?;
         Ok(taken["data"]
             .as_str()

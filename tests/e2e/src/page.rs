@@ -233,6 +233,32 @@ pub fn picture_of(lab: &Lab, board: &Board, place: &str, name: &str) -> Result<(
     audit(browser, name)
 }
 
+/// With `LAB_PICTURES=1`, keeps the current view on a light laptop and a dark phone, side by side, as `page.png`.
+///
+/// # Errors
+/// If a picture can't be taken.
+pub fn picture_for_readme(lab: &Lab, browser: &mut Browser) -> Result<()> {
+    const GAP: u32 = 16;
+    if !are_pictures_wanted() {
+        return Ok(());
+    }
+    let mut images = String::new();
+    for (width, scheme) in [(LAPTOP.0, "light"), (PHONE.0, "dark")] {
+        browser.show_on((width, PHONE.1), scheme)?;
+        images += &format!("<img src='data:image/png;base64,{}'>", browser.screenshot()?);
+    }
+    // The page's policy would refuse these images and styles.
+    let mut blank = Browser::open(lab)?;
+    blank.show_on((LAPTOP.0 + GAP + PHONE.0, PHONE.1), "light")?;
+    blank.value(&format!(
+        "Object.assign(document.body, {{ style: 'margin: 0; display: flex; gap: {GAP}px', innerHTML: {} }}), \
+         Promise.all([...document.images].map((image) => image.decode()))",
+        json!(images)
+    ))?;
+    blank.picture("page")?;
+    browser.show_on(LAPTOP, "light")
+}
+
 /// [`picture_of`] the newest operation.
 ///
 /// # Errors

@@ -8,7 +8,7 @@ use lab::{Board, CommandOutput, Lab, Running, packages};
 const STRICT_S3: &str = include_str!("../programs/strict_s3.py");
 const GARAGE: &str = include_str!("../programs/garage.sh");
 /// In the form that Garage requires.
-const SECRET: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
+pub const SECRET: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
 #[derive(Clone, Copy)]
 struct Login {
@@ -51,7 +51,7 @@ impl Login {
 }
 
 /// Starts a server on the board, and waits for its first answer.
-fn serve(lab: &Lab, port: u16, command: &[&str]) -> Result<Running> {
+pub fn serve(lab: &Lab, port: u16, command: &[&str]) -> Result<Running> {
     let server = lab.board(1).spawn(command)?;
     lab.wait_for("the server's answer", bramble_e2e::TIMEOUT, || {
         Ok(lab.board(1).get(([127, 0, 0, 1], port).into(), "/").ok())

@@ -8,7 +8,6 @@ use bramble_e2e::page::{self, audit, fill, follow};
 use bramble_e2e::{TIMEOUT, bramble, contains, script};
 use lab::data_disk::{LoopDisk, image};
 use lab::{Board, Lab, Repository, Stopwatch};
-use serde_json::json;
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
@@ -108,11 +107,7 @@ fn a_dropped_folder_keeps_its_empty_folders(browser: &mut Browser, volume: &Path
     fs::write(database.join("PG_VERSION"), "17")?;
     go(browser, "")?;
     browser.until("document.querySelector('[data-files]') !== null")?;
-    let data = json!({ "items": [], "files": [database], "dragOperationsMask": 1 });
-    for kind in ["dragEnter", "dragOver", "drop"] {
-        let event = json!({ "type": kind, "x": 100, "y": 100, "data": data });
-        browser.call("Input.dispatchDragEvent", &event)?;
-    }
+    browser.drop_file(&database)?;
     browser.until("document.querySelector('#uploads').innerText.includes('Uploaded 2 of 2')")?;
     ensure!(
         volume.join("database/pg_logical/snapshots").is_dir(),

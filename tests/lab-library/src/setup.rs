@@ -83,7 +83,10 @@ const MACHINES: [(&str, Sign); 9] = [
 const PYTHON: [(&str, Sign); 1] = [("python3-venv", Sign::Package)];
 
 /// Packages for tests of web pages.
-const BROWSER: [(&str, Sign); 1] = [("chromium", Sign::Program("chromium"))];
+const BROWSER: [(&str, Sign); 2] = [
+    ("chromium", Sign::Program("chromium")),
+    ("fonts-inter", Sign::Package),
+];
 
 /// Packages for an HTTP proxy, and for the certificates of registries.
 const PROXY: [(&str, Sign); 2] = [
