@@ -88,8 +88,7 @@ fn a_test_mail_arrives(lab: &Lab, browser: &mut Browser, inboxes: &Inboxes<'_>) 
         ],
     )?;
     browser.click("#mail [value=mail]")?;
-    browser.sees("the server refused the login")?;
-    browser.shows("#mail [aria-invalid]")?;
+    page::mistake(browser, "secret", "the server refused the login")?;
     inspect(browser, "mail-refused")?;
     // The other fields have kept their text.
     fill(browser, "#mail", &[("secret", PASSWORD)])?;
@@ -289,7 +288,7 @@ fn a_certificate_works_until_it_is_revoked(lab: &Lab, browser: &mut Browser) -> 
 /// An app starts without its data while its board is off, and goes back to that data later.
 fn the_owner_chooses_a_copy(lab: &Lab, browser: &mut Browser, manager: &Board, worker: &Board) -> Result<()> {
     const CREATE: &str = "service create -d --name diary --stop-signal KILL -p 8080:80 --mount source=diary,target=/data busybox httpd -f -h /data";
-    let note_has_status = |status| {
+    let note_has_status = |status: u16| {
         lab.wait_for(&format!("the status {status} for the note"), TIMEOUT, || {
             Ok((lab.get((manager.address(), 8080).into(), "/note")?.status == status).then_some(()))
         })

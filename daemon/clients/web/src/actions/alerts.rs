@@ -71,9 +71,8 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     ];
     saved.map_err(|error| by_phrase(error, &fields, Some("url")))?;
     let failed = |error| {
-        at("url")(Error::Invalid(format!(
-            "{name} is saved, but does not work yet. {error}"
-        )))
+        let error = Error::Invalid(format!("{name} is saved, but does not work yet. {error}"));
+        by_phrase(error, &[("refused the login", "secret")], Some("url"))
     };
     test(engine, name).await.map_err(failed)
 }
