@@ -80,6 +80,7 @@ mod page_buttons;
 mod page_files;
 mod page_first_minutes;
 mod page_hardware;
+mod page_household;
 mod page_icons;
 mod page_looks;
 mod page_lost;

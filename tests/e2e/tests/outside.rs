@@ -280,7 +280,7 @@ impl Home<'_> {
         self.run("password --routes --new")?;
         self.lab.wait_for("the end of the session", TIMEOUT, || {
             browser.go("https://photos.internal/")?;
-            contains(&browser.text()?, "Sign in to photos.internal").map(Some)
+            contains(&browser.text()?, "photos.internal/.bramble/sign-out").map(Some)
         })?;
 
         browser.go(&format!("http://{}.internal:2378/", self.lab.name()))?;

@@ -263,7 +263,7 @@ fn a_browser_gets_a_waiting_page(app: &Project<'_>) -> Result<()> {
     let browser = Browser::trusting(lab, &[], &format!("MAP notes.local {}", app.board.address()));
     let waiting = browser.and_then(|mut browser| {
         browser.go("http://notes.local/notes")?;
-        browser.sees("Waking up").map(|()| browser)
+        browser.sees("is waking up").map(|()| browser)
     });
     home.sh(&["rm", &hold]).ok()?;
     waiting?.sees("milk")

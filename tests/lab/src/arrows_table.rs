@@ -45,7 +45,8 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("nftables", &["model"]),
     ("notifier", &["model", "outgoing", "resolver"]),
     ("outgoing", &["resolver"]),
-    ("proxy", &["admission", "companion", "model"]),
+    ("guestpages", &[]),
+    ("proxy", &["admission", "companion", "guestpages", "model"]),
     ("resolver", &["atomicfile"]),
     ("sources", &["card", "model", "outgoing", "resolver"]),
     // storage
@@ -154,6 +155,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "atomicfile",
             "card",
             "client",
+            "guestpages",
             "httpd",
             "management",
             "model",

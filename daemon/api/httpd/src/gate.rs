@@ -29,7 +29,7 @@ pub(crate) const BROWSERS: Limits = Limits {
     bytes: None,
 };
 const SIGNED_IN: Limits = Limits::trusted(256, 128);
-/// Browsers at port 80, which close after one redirect.
+/// Browsers at port 80, which close after one response.
 const REDIRECTS: Limits = Limits {
     total: 128,
     per_source: 64,

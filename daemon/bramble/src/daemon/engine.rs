@@ -39,9 +39,14 @@ pub async fn open(
         .await
         .context("setting up the board's network")?;
     let paths = appliance::slots::Paths::below(&config.node.board_root);
-    let (routed, sign_in) = RoutedNetworking::open(network.clone(), &config.node.run_dir, page.port_80())
-        .await
-        .context("looking for the routes' proxy")?;
+    let (routed, sign_in) = RoutedNetworking::open(
+        network.clone(),
+        &config.node.run_dir,
+        page.port_80(),
+        page.faces.subscribe(),
+    )
+    .await
+    .context("looking for the routes' proxy")?;
     let routing = routed.routing();
     let networking: Arc<dyn Networking> = Arc::new(PagesNetworking {
         networking: Arc::new(routed),

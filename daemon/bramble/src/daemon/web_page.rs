@@ -1,4 +1,4 @@
-//! The web page's listener, and the redirect from port 80.
+//! The web page's listener, and the household's at port 80.
 
 use crate::tcp::{self, BoardTls};
 use anyhow::Context as _;
@@ -30,12 +30,14 @@ pub struct WebPage {
     pub shown: watch::Sender<Option<SocketAddr>>,
     /// Names the tunnels and proxies, which the page does not answer at its default port.
     pub routing: watch::Receiver<Arc<Routing>>,
+    /// The apps' titles and icons, for the household's page and the proxy's pages.
+    pub faces: watch::Sender<proxy::Faces>,
     /// The packet filter redirects port 80 to this listener while that port is not otherwise in use.
     port_80: Option<TcpListener>,
 }
 
 impl WebPage {
-    /// Prepares the page. Port 80 redirects to it only if the page has its default address.
+    /// Prepares the page. Port 80 is served only if the page has its default address.
     ///
     /// # Errors
     /// If no port is free.
@@ -44,7 +46,7 @@ impl WebPage {
             Listen::Usual => Some(
                 TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0))
                     .await
-                    .context("listening for the redirect from port 80")?,
+                    .context("listening for the requests to port 80")?,
             ),
             Listen::Off | Listen::At(_) => None,
         };
@@ -54,6 +56,7 @@ impl WebPage {
             port: Arc::new(PagePort::new(USUAL.port())),
             shown: watch::Sender::default(),
             routing: watch::channel(Arc::default()).1,
+            faces: watch::Sender::default(),
             port_80,
         })
     }
@@ -83,8 +86,14 @@ impl WebPage {
             authority: tls.authority.subscribe(),
             record: Arc::new(move |entry| backend.record(entry)),
         };
-        let page = match web::router(settings, engine_api) {
-            Ok(page) => page,
+        // A configured address answers everybody.
+        let household = matches!(self.listen, Listen::Usual).then(|| web::HouseholdSources {
+            routing: self.routing.clone(),
+            faces: self.faces.subscribe(),
+            admin: self.shown.subscribe(),
+        });
+        let routers = match web::routers(settings, engine_api.clone(), household) {
+            Ok(routers) => routers,
             Err(error) => {
                 tracing::error!(error, "cannot serve the web page");
                 return shutdown.cancelled().await;
@@ -96,12 +105,15 @@ impl WebPage {
             port,
             shown,
             routing,
+            faces,
             port_80,
         } = self;
+        let naming =
+            shutdown.run_until_cancelled(Box::pin(web::follow_faces(engine_api, routing.clone(), faces)));
         let audience = Audience::LanAndProxy(routing.clone());
-        let redirecting = serve_port_80(port_80, audience, shown.subscribe(), shutdown.clone());
+        let welcoming = serve_port_80(port_80, audience, routers.port_80, shutdown.clone());
         let page = Page {
-            router: page,
+            router: routers.page,
             tls: tls.page.subscribe(),
             shown: &shown,
             routing,
@@ -114,18 +126,18 @@ impl WebPage {
                 Listen::At(_) => serve(shutdown.clone()).await,
             }
         };
-        tokio::join!(redirecting, serving);
+        tokio::join!(naming, welcoming, serving);
     }
 }
 
 async fn serve_port_80(
     listener: Option<TcpListener>,
     audience: Audience,
-    shown: watch::Receiver<Option<SocketAddr>>,
+    router: Router,
     shutdown: CancellationToken,
 ) {
     if let Some(listener) = listener {
-        httpd::serve_tcp(listener, audience, web::port_80(shown), shutdown).await;
+        httpd::serve_tcp(listener, audience, router, shutdown).await;
     }
 }
 

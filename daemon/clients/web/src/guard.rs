@@ -19,12 +19,12 @@ pub(crate) const BUNDLE: &str = "/update/bundle";
 /// Timeout for receiving a form.
 const BODY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Allow only the page's own scripts, styles and images, and forbid framing. `assets/trust.js` probes the names of routes, and
-/// `assets/icons.js` shows data URLs.
+/// `assets/icons.js` shows data URLs. Previews of files are blobs. A response's own headers stay.
 const HEADERS: [(&str, &str); 4] = [
     (
         "content-security-policy",
-        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; form-action 'self'; base-uri 'none'; \
-         frame-ancestors 'none'; connect-src 'self' http://*.local https://*.local http://*.internal https://*.internal",
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob:; media-src 'self'; form-action 'self'; \
+         base-uri 'none'; frame-ancestors 'none'; connect-src 'self' http://*.local https://*.local http://*.internal https://*.internal",
     ),
     ("x-content-type-options", "nosniff"),
     ("referrer-policy", "no-referrer"),
@@ -51,7 +51,8 @@ pub(crate) async fn guard(request: Request, next: Next) -> Response {
     for (name, value) in HEADERS {
         response
             .headers_mut()
-            .insert(name, HeaderValue::from_static(value));
+            .entry(name)
+            .or_insert(HeaderValue::from_static(value));
     }
     response
 }

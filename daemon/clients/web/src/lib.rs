@@ -5,7 +5,7 @@
 //!                                                      └─→ actions (change the cluster)
 //! ```
 //! Every board serves it. It asks the Engine API in this process, with the role of the user who has signed in. `html` is pure: it renders one
-//! place from a `View`. This crate must not know more than any other client of the Engine API.
+//! place from a `View`. This crate must not know more than any other client of the Engine API; only `household` is given the board's routing.
 //!
 //! `daemon/docs/guide/page.md` describes the places, and `daemon/docs/guide/access.md#passwords` passwords and sessions.
 
@@ -26,6 +26,7 @@ mod files;
 mod form;
 mod guard;
 mod headline;
+mod household;
 mod html;
 mod icons;
 mod image;
@@ -53,5 +54,5 @@ mod whereabouts;
 
 pub use access::Settings;
 pub use credentials::Credentials;
-pub use port_80::port_80;
-pub use routes::router;
+pub use household::{HouseholdSources, follow_faces};
+pub use routes::{Routers, routers};

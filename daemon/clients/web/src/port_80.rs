@@ -1,5 +1,5 @@
-//! The server behind port 80, which redirects to the page's own port. A page on port 80 would leave its sessions in the browser for a
-//! service that publishes that port later.
+//! The server behind port 80: the household's page, or else a redirect to the administrators' port. A sign-in on port 80 would leave its
+//! sessions in the browser for a service that publishes that port later.
 
 use crate::guard::host;
 use axum::Router;
@@ -8,21 +8,28 @@ use axum::response::{IntoResponse, Response};
 use std::net::SocketAddr;
 use tokio::sync::watch;
 
-/// Redirects every request to the page's address, or responds that the page is unavailable.
-pub fn port_80(page: watch::Receiver<Option<SocketAddr>>) -> Router {
-    Router::new().fallback(move |headers: HeaderMap| {
+/// Serves `household`, and redirects all other paths.
+pub(crate) fn router(household: Router, page: watch::Receiver<Option<SocketAddr>>) -> Router {
+    let router = household.fallback(move |headers: HeaderMap| {
         let port = page.borrow().map(|address| address.port());
-        std::future::ready(answer(port, &headers))
-    })
+        std::future::ready(redirect(port, &headers))
+    });
+    router.layer(axum::middleware::map_response(close))
 }
 
-fn answer(page: Option<u16>, headers: &HeaderMap) -> Response {
+/// An open connection would keep a browser from a service that has taken over the port.
+async fn close(response: Response) -> Response {
+    ([(header::CONNECTION, "close")], response).into_response()
+}
+
+/// Redirects to the page's port, or responds that the page is unavailable.
+pub(crate) fn redirect(page: Option<u16>, headers: &HeaderMap) -> Response {
     let target = host(headers).zip(page).and_then(|(authority, port)| {
         let url = format!("http://{}:{port}/", authority.host());
         url.parse::<Uri>().ok().map(|url| url.to_string())
     });
     // Forbid caching: a service may take over the port at any time.
-    let fresh = [(header::CACHE_CONTROL, "no-store"), (header::CONNECTION, "close")];
+    let fresh = [(header::CACHE_CONTROL, "no-store")];
     match target {
         Some(url) => (StatusCode::TEMPORARY_REDIRECT, fresh, [(header::LOCATION, url)]).into_response(),
         None => (
@@ -48,7 +55,7 @@ mod tests {
             ("a b", Some(2378), 503, None),
         ] {
             let headers = [(header::HOST, HeaderValue::from_static(host))];
-            let answer = answer(page, &headers.into_iter().collect());
+            let answer = redirect(page, &headers.into_iter().collect());
             let found = answer.headers().get(header::LOCATION);
             assert_eq!(answer.status(), status, "{host}");
             assert_eq!(found.map(|url| url.to_str().unwrap()), location, "{host}");

@@ -8,11 +8,13 @@ use crate::consent;
 use crate::files;
 use crate::form::{Fields, Reply};
 use crate::guard::{BUNDLE, STACK, guard, host, with_body};
+use crate::household::{Household, HouseholdSources, Listener};
 use crate::html;
 use crate::icons::Icon;
 use crate::image;
 use crate::page::Page;
 use crate::place::link;
+use crate::port_80;
 use crate::refusal::{Refusal, at, mistake};
 use crate::shell::Size;
 use crate::start::Start;
@@ -59,13 +61,42 @@ const ABOUT_APPS: [&str; 7] = [
     "/act/updates",
 ];
 
-/// The page, as a client of the Engine API's router. Requests must carry their source address ([`ConnectInfo`]).
+/// The routers of the page's listeners.
+pub struct Routers {
+    /// For the page's own port.
+    pub page: Router,
+    /// For port 80.
+    pub port_80: Router,
+}
+
+/// The page, as a client of the Engine API's router. Requests must carry their source address ([`ConnectInfo`]). With `household`, both
+/// routers have the household's page, so their listeners must answer only the LAN.
 ///
 /// # Errors
 /// If the system cannot provide random numbers.
-pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> {
+pub fn routers(
+    settings: Settings,
+    engine_api: Router,
+    household: Option<HouseholdSources>,
+) -> Result<Routers, String> {
+    let hostname = settings.hostname.clone();
     let page = Page::start(settings, engine_api)?;
-    Ok(assets::routes()
+    let Some(sources) = household else {
+        return Ok(Routers {
+            page: router(page),
+            port_80: Router::new(),
+        });
+    };
+    let address = sources.admin.clone();
+    let household = Household::new(page.clone(), hostname, sources);
+    Ok(Routers {
+        page: household.router(Listener::Admin).merge(router(page)),
+        port_80: port_80::router(household.router(Listener::Port80), address),
+    })
+}
+
+fn router(page: Arc<Page>) -> Router {
+    assets::routes()
         .route("/", get(shell))
         .route("/icons/{name}", get(assets::icon))
         .route("/apps/{app}/icon", get(app_icon))
@@ -92,7 +123,7 @@ pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> 
         .route("/shell/input/{name}", post(keys))
         .layer(middleware::from_fn_with_state(page.clone(), admit))
         .layer(middleware::from_fn(guard))
-        .with_state(page))
+        .with_state(page)
 }
 
 /// Lifts the limits for unauthenticated clients from a connection with a valid session.

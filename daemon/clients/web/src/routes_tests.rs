@@ -45,7 +45,7 @@ fn page_with(containers: Value) -> Router {
                 )
             }),
         );
-    router(settings(), engine_api).unwrap()
+    routers(settings(), engine_api, None).unwrap().page
 }
 
 async fn ask(
@@ -341,7 +341,7 @@ fn page_with_roles(state: &std::path::Path) -> Router {
         state_dir: state.to_owned(),
         ..settings()
     };
-    router(settings, engine_api).unwrap()
+    routers(settings, engine_api, None).unwrap().page
 }
 
 #[tokio::test]

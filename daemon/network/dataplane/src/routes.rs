@@ -6,7 +6,7 @@ use exec::{Error, Gates, NetworkFailure, Networking, Sandbox, SandboxOptions};
 use model::network_map::NetworkMap;
 use model::route::Routing;
 use model::{Backoff, Subnet, TaskId, WireguardKey};
-use proxy::{Reports, Supervisor, Table};
+use proxy::{Faces, Reports, Supervisor, Table};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,10 +38,11 @@ impl RoutedNetworking {
         network: Network,
         run_dir: &Path,
         port_80: Option<u16>,
+        faces: watch::Receiver<Faces>,
     ) -> std::io::Result<(Self, Reports)> {
         let (proxy, reports) = Supervisor::open(run_dir).await?;
         let (tables, requests) = mpsc::channel(1);
-        tokio::spawn(supervise(proxy, network.clone(), requests));
+        tokio::spawn(supervise(proxy, network.clone(), requests, faces));
         let routed = Self {
             routing: watch::Sender::new(network.saved_routing.clone()),
             network,
@@ -70,14 +71,20 @@ impl RoutedNetworking {
     }
 }
 
-/// Applies each table, and applies it again after a failure or a crash of the proxy.
-async fn supervise(mut proxy: Supervisor, network: Network, mut requests: mpsc::Receiver<Request>) {
+/// Applies each table, and applies it again after a failure, a crash of the proxy, or a change of the apps' faces.
+async fn supervise(
+    mut proxy: Supervisor,
+    network: Network,
+    mut requests: mpsc::Receiver<Request>,
+    mut faces: watch::Receiver<Faces>,
+) {
     let Some((mut table, done)) = requests.recv().await else {
         return;
     };
     let (mut done, mut backoff, mut redirected) = (Some(done), BACKOFF, None);
     let mut last_retry = Instant::now();
     loop {
+        table.set_faces(&faces.borrow_and_update());
         let applied = async {
             let ports = proxy.serve(&table).await.map_err(|error| error.to_string())?;
             if redirected.take() != Some(ports) {
@@ -110,6 +117,7 @@ async fn supervise(mut proxy: Supervisor, network: Network, mut requests: mpsc::
         };
         tokio::select! {
             () = retry => {}
+            Ok(()) = faces.changed() => {}
             request = requests.recv() => match request {
                 Some(request) => (table, done) = (request.0, Some(request.1)),
                 None => return,

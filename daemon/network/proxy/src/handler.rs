@@ -4,6 +4,7 @@ use crate::backends::{Backends, Failure};
 use crate::body::{Offer, Reply};
 use crate::connector::Stream;
 use crate::headers;
+use crate::notice::Notice;
 use crate::progress::{Exchange, Progress};
 use crate::sign_in::anonymous::Anonymous;
 use crate::sign_in::{Revocation, Verdict, Visit, token};
@@ -13,7 +14,7 @@ use crate::visitor::{PeerKind, Visitor};
 use admission::Ticket;
 use http::header::{self, HeaderValue};
 use http::request::Parts;
-use http::uri::{Authority, PathAndQuery};
+use http::uri::PathAndQuery;
 use http::{Method, Request, Response, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
@@ -68,7 +69,8 @@ pub async fn answer(site: &Site, client: &Arc<Client>, request: Request<Incoming
             .as_ref()
             .filter(|_| visitor.is_on_lan && !visitor.is_tls)
     };
-    let Some(backends) = site.backends(&name, visitor.is_on_lan).or_else(fallback) else {
+    let routed = site.backends(&name, visitor.is_on_lan);
+    let Some(backends) = routed.or_else(fallback) else {
         // The same for a route that is out of the client's reach, which must not reveal itself.
         return text(
             StatusCode::NOT_FOUND,
@@ -105,8 +107,23 @@ pub async fn answer(site: &Site, client: &Arc<Client>, request: Request<Incoming
     if let Some(response) = answer_without_waking(backends, &head, anonymous) {
         return response;
     }
-    let relayed = relay(backends, (client, visitor), &authority, head, body, revocation).await;
-    let mut response = relayed.unwrap_or_else(|failure| explain(&failure, &name));
+    let (is_navigation, is_known) = (
+        sleep::is_navigation(&head),
+        visitor.is_on_lan || revocation.is_some(),
+    );
+    // The household's page refuses forwarded requests, so only another proxy's requests may look forwarded.
+    let is_transparent = routed.is_none() && !guestpages::is_forwarded(&head.headers);
+    let asks_upgrade = headers::for_backend(&mut head.headers, &authority, visitor);
+    if is_transparent {
+        headers::remove_where(&mut head.headers, |name| {
+            guestpages::FORWARDING_HEADERS.contains(&name)
+        });
+    }
+    let relayed = relay(backends, (client, visitor), asks_upgrade, head, body, revocation).await;
+    let mut response = relayed.unwrap_or_else(|failure| {
+        let notice = Notice::of(&failure, &name, site.availability(&name), visitor.is_on_lan);
+        notice.respond(&site.face(&name, is_known), is_navigation)
+    });
     if let Some(kind) = anonymous {
         return Box::pin(kind.filter_response(response)).await;
     }
@@ -144,13 +161,12 @@ fn answer_without_waking(
 async fn relay(
     backends: &Backends,
     (client, visitor): (&Arc<Client>, Visitor),
-    authority: &Authority,
+    asks_upgrade: bool,
     mut head: Parts,
     body: Incoming,
     revocation: Option<Revocation>,
 ) -> Result<Response<Reply>, Failure> {
     let seat = backends.admit(&client.ticket, visitor)?;
-    let asks_upgrade = headers::for_backend(&mut head.headers, authority, visitor);
     let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| asks_upgrade);
     let mut response = backends
         .send(&head, Offer::new(body, client.progress.clone()))
@@ -208,39 +224,6 @@ fn to_https(name: &str, head: &Parts) -> Response<Reply> {
         response.headers_mut().insert(header::LOCATION, location);
     }
     response
-}
-
-fn explain(failure: &Failure, name: &str) -> Response<Reply> {
-    match failure {
-        Failure::NoTask => text(
-            StatusCode::SERVICE_UNAVAILABLE,
-            format!(
-                "The service of {name} has no healthy task. It may be starting: try again in a moment.\n"
-            ),
-        ),
-        Failure::Overloaded(refusal) => text(
-            StatusCode::SERVICE_UNAVAILABLE,
-            format!("The service of {name} is busy: {refusal}.\n"),
-        ),
-        Failure::Unreachable(port) => text(
-            StatusCode::BAD_GATEWAY,
-            format!(
-                "The service of {name} does not answer at port {port}. If it listens at another port, set its label \
-                 bramble.route={name}:PORT.\n"
-            ),
-        ),
-        Failure::Asleep => text(
-            StatusCode::OK,
-            "The app is asleep. Bramble answers uptime monitors in its place.\n",
-        ),
-        Failure::Waking => sleep::waiting_page(name),
-        Failure::Broken => text(
-            StatusCode::BAD_GATEWAY,
-            format!(
-                "The request to the service of {name} broke off, or the service does not speak plain HTTP.\n"
-            ),
-        ),
-    }
 }
 
 pub fn text(status: StatusCode, text: impl Into<bytes::Bytes>) -> Response<Reply> {

@@ -18,6 +18,7 @@ mod headers;
 mod linger;
 mod listener;
 mod log;
+mod notice;
 mod process;
 mod progress;
 mod sign_in;
@@ -27,6 +28,7 @@ mod supervisor;
 mod table;
 mod visitor;
 
+pub use guestpages::Faces;
 pub use process::run;
 pub use supervisor::{Reports, Supervisor};
 pub use table::Table;

@@ -4,7 +4,9 @@ use crate::backends::{Backend, Backends};
 use crate::certificates::Certificates;
 use crate::connector::{Connector, Mode};
 use crate::sign_in::SignIn;
-use crate::table::{Guard, Update};
+use crate::table::{Guard, HostedApp, Update};
+use guestpages::Face;
+use model::household::Availability;
 use model::route::{Reach, TrustedProxies};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -14,6 +16,7 @@ struct Host {
     reach: Reach,
     backends: Backends,
     guard: Option<Guard>,
+    app: Option<HostedApp>,
 }
 
 /// The table in force. Requests keep the site that they began with.
@@ -56,6 +59,7 @@ impl Site {
                     reach: host.reach,
                     backends,
                     guard: host.sign_in,
+                    app: host.app,
                 },
             );
         }
@@ -88,6 +92,22 @@ impl Site {
     pub fn backends(&self, name: &str, is_on_lan: bool) -> Option<&Backends> {
         let host = self.hosts.get(name)?;
         (is_on_lan || host.reach == Reach::Internet).then_some(&host.backends)
+    }
+
+    fn app(&self, name: &str) -> Option<&HostedApp> {
+        self.hosts.get(name)?.app.as_ref()
+    }
+
+    /// The face of a name's app. A stranger sees only the name: a title would tell which program is behind the route.
+    pub fn face(&self, name: &str, is_known_visitor: bool) -> Face {
+        let app = self.app(name).filter(|_| is_known_visitor);
+        app.and_then(|app| app.face.clone())
+            .unwrap_or_else(|| Face::plain(name))
+    }
+
+    /// The leader's last word on a name's app.
+    pub fn availability(&self, name: &str) -> Availability {
+        self.app(name).map(|app| app.availability).unwrap_or_default()
     }
 
     /// The sign-in of a name.

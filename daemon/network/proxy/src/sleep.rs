@@ -2,12 +2,9 @@
 //!
 //! The proxy does not know whether an app sleeps. A connection wakes the app, and the task's gate holds the connection until then.
 
-use crate::body::Reply;
-use crate::sign_in::pages::{POLICY, page, with};
+use http::Method;
 use http::header::{self, AsHeaderName};
 use http::request::Parts;
-use http::{Method, Response, StatusCode};
-use maud::{PreEscaped, html};
 
 /// Parts of the `User-Agent` of uptime monitors, in lower case.
 const MONITORS: [&str; 9] = [
@@ -21,8 +18,6 @@ const MONITORS: [&str; 9] = [
     "uptime-kuma/",
     "uptimerobot/",
 ];
-/// The next request is held too, so the app appears as soon as it answers.
-const RELOAD: &str = "setTimeout(() => location.reload(), 300)";
 
 fn value(head: &Parts, name: impl AsHeaderName) -> Option<&str> {
     head.headers.get(name)?.to_str().ok()
@@ -48,24 +43,6 @@ pub fn is_navigation(head: &Parts) -> bool {
         }
     };
     is_page && head.method == Method::GET
-}
-
-/// The page that a browser shows until the app answers.
-pub fn waiting_page(name: &str) -> Response<Reply> {
-    let content = html! {
-        p role="status" { "The app was asleep to save memory. It opens here as soon as it has started." }
-        progress aria-label="Starting" {}
-        script { (PreEscaped(RELOAD)) }
-    };
-    let response = page(
-        StatusCode::SERVICE_UNAVAILABLE,
-        &format!("Waking up {name}"),
-        content,
-    );
-    let policy = format!("{POLICY}; script-src 'unsafe-inline'");
-    let response = with(response, header::CONTENT_SECURITY_POLICY, &policy);
-    // For browsers without scripts.
-    with(response, header::REFRESH, "5")
 }
 
 #[cfg(test)]

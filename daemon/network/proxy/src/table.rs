@@ -1,5 +1,7 @@
 //! What the daemon tells the proxy, derived from the board's network map. Pure.
 
+use guestpages::{Face, Faces};
+use model::household::{Availability, ServedApp};
 use model::network_map::NetworkMap;
 use model::route::{FALLBACK_ADDRESS, Https, ProxyPorts, Reach, TrustedProxies};
 use model::sign_in::{SignedOut, Tokens};
@@ -12,7 +14,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Table {
     pub(crate) hosts: BTreeMap<String, Host>,
-    /// The server for plain HTTP to all other names: the daemon's redirect to the web page.
+    /// The server for plain HTTP to all other names: the household's page in the daemon.
     pub(crate) fallback: Option<SocketAddr>,
     pub(crate) https: Https,
     pub(crate) proxies: TrustedProxies,
@@ -30,6 +32,16 @@ pub(crate) struct Host {
     pub sign_in: Option<Guard>,
     #[serde(default)]
     pub may_sleep: bool,
+    #[serde(default)]
+    pub app: Option<HostedApp>,
+}
+
+/// The app behind a name, for the pages that stand in for the app.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HostedApp {
+    pub name: String,
+    pub availability: Availability,
+    pub face: Option<Face>,
 }
 
 /// The sign-in of one name.
@@ -84,6 +96,10 @@ impl Table {
                     .push(endpoint.address);
             }
         }
+        let mut apps: BTreeMap<&ServiceId, &ServedApp> = BTreeMap::new();
+        for app in &routing.apps {
+            apps.extend(app.services.iter().map(|service| (service, app)));
+        }
         let mut hosts = BTreeMap::new();
         for route in &routing.routes {
             let host = hosts.entry(route.name.clone()).or_insert(Host {
@@ -91,6 +107,11 @@ impl Table {
                 backends: BTreeSet::new(),
                 sign_in: None,
                 may_sleep: false,
+                app: apps.get(&route.service).map(|app| HostedApp {
+                    name: app.name.clone(),
+                    availability: app.availability,
+                    face: None,
+                }),
             });
             host.may_sleep |= route.may_sleep;
             // Standalone containers may share a name. None of them is exposed further than its own label says.
@@ -119,6 +140,13 @@ impl Table {
             password: routing.password.clone(),
             tokens: routing.tokens.clone(),
             signed_out: routing.signed_out.clone(),
+        }
+    }
+
+    /// Gives the apps their titles and icons.
+    pub fn set_faces(&mut self, faces: &Faces) {
+        for app in self.hosts.values_mut().filter_map(|host| host.app.as_mut()) {
+            app.face = faces.get(&app.name).cloned();
         }
     }
 

@@ -32,6 +32,7 @@ fn update(hosts: &[(&str, &[SocketAddr])], https: Https) -> Update {
                 backends,
                 sign_in: None,
                 may_sleep: false,
+                app: None,
             },
         )
     };
@@ -185,7 +186,7 @@ async fn errors_say_what_is_wrong() {
     let proxy = proxy(&[("down.local", &[]), ("port.local", &[closed])]);
     for (host, code, text) in [
         ("other.local", "404", "No service has the route other.local."),
-        ("down.local", "503", "no healthy task"),
+        ("down.local", "503", "down.local is not available"),
         ("port.local", "502", "bramble.route=port.local:PORT"),
         ("a b", "400", "one host"),
     ] {
@@ -483,7 +484,7 @@ async fn post_password(proxy: &Listeners, path: &str, password: &str) -> String 
 async fn a_guarded_route_passes_only_sessions_and_open_paths() {
     let (listener, address) = backend().await;
     let proxy = guarded(address, "");
-    let mut client = get(&proxy, "b.local", "/setup?a='b'&c").await;
+    let mut client = ask_guarded(&proxy, "GET /setup?a='b'&c", "accept: text/html\r\n").await;
     assert_eq!(status(&mut client).await, "401");
     read_until(&mut client, "action=\"/.bramble/sign-in/setup?a='b'&amp;c\"").await;
     assert!(
@@ -704,7 +705,7 @@ async fn a_request_waits_for_a_sleeping_app_and_a_browser_gets_a_page() {
     for _ in 0..4 {
         let mut browser = ask(&proxy, navigation).await;
         assert_eq!(status(&mut browser).await, "503");
-        read_until(&mut browser, "Waking up a.local").await;
+        read_until(&mut browser, "a.local is waking up").await;
     }
     listener.accept().await.unwrap();
     let (mut task, _) = next(&listener).await;

@@ -9,6 +9,7 @@ pub(crate) mod compose;
 mod devices;
 pub(crate) mod files;
 mod git;
+mod household;
 mod new_board;
 mod operation;
 mod selection;
@@ -109,6 +110,7 @@ pub(crate) async fn act(context: &Context, target: &str, form: &Fields) -> Resul
         ["act", "backups"] => Box::pin(backups::act(context, form)).await,
         ["act", "files"] => Box::pin(files::act(context, form)).await,
         ["act", "alerts"] => Box::pin(alerts::act(context, form)).await,
+        ["act", "household"] => Box::pin(household::choose(context, form)).await,
         ["act", "devices"] => Box::pin(devices::act(context, form)).await,
         ["act", "secrets"] => Box::pin(settings::on_secrets(context, form)).await,
         ["act", "https"] => Box::pin(settings::on_https(context, form)).await,

@@ -26,6 +26,7 @@ mod full;
 mod gallery;
 pub(crate) mod git;
 mod graph;
+mod household;
 mod icon;
 mod import;
 mod lost;
@@ -200,11 +201,13 @@ fn settings(view: &View<'_>, tab: &str) -> Option<Markup> {
         "alerts" => alerts::tab(view),
         "secrets" => secrets::tab(view),
         "devices" if view.is_admin() => devices::tab(view),
+        "household" if view.is_admin() => household::tab(view),
         "access" if view.is_admin() => access::tab(view),
         _ => return None,
     };
     let tabs = [
         ("addresses", "Addresses"),
+        ("household", "Household"),
         ("devices", "Devices"),
         ("alerts", "Alerts"),
         ("secrets", "Secrets"),
@@ -212,7 +215,7 @@ fn settings(view: &View<'_>, tab: &str) -> Option<Markup> {
     ];
     let tabs = tabs
         .into_iter()
-        .filter(|(name, _)| !["access", "devices"].contains(name) || view.is_admin());
+        .filter(|(name, _)| !["access", "devices", "household"].contains(name) || view.is_admin());
     Some(html! {
         (parts::head("Settings", None, html! {}))
         (parts::tabs("Settings", &["settings"], &tabs.collect::<Vec<_>>(), tab))

@@ -22,7 +22,7 @@ pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Marku
                     p #said .note hidden {}
                 }
                 div #uploads .note.calm role="region" aria-label="Uploads" hidden { p {} meter aria-hidden="true" {} button.plain type="button" {} }
-                div #entrance role="main" hidden { (sign_in(name, encrypted)) }
+                div #entrance role="main" hidden { (guestpages::SPRIG) (sign_in(name, encrypted)) }
                 div #page hidden {}
                 noscript { p.note { "This page needs JavaScript." } }
             }
@@ -34,7 +34,7 @@ fn sign_in(name: &str, encrypted: Option<&str>) -> Markup {
     html! {
         form.fields method="post" action="/login" {
             img src="/icon.svg" alt="";
-            div { h1 { (name) } p.quiet { "A Bramble cluster" } }
+            div { h1 { (name) } p.quiet { "Administration of this Bramble cluster" } }
             // Password managers look for a name.
             input name="name" value=(name) autocomplete="username" hidden;
             label {
@@ -44,6 +44,7 @@ fn sign_in(name: &str, encrypted: Option<&str>) -> Markup {
             p #refusal .note.bad role="alert" hidden {}
             button.first { "Sign in" }
             p.quiet { "To see the password, run " code { "bramble password" } " on a board, or connect a screen to a board." }
+            p.quiet { "Looking for your apps? An administrator can put them on a page without a password, under Settings, Household." }
             @if let Some(url) = encrypted {
                 p #encrypt .quiet hidden {
                     "This connection is not encrypted. " a href=(url) { "Use HTTPS" }

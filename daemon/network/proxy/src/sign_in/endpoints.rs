@@ -5,7 +5,7 @@ use super::session::{self, Scope};
 use super::{Password, SignIn, Visit};
 use crate::body::{Reply, read_small};
 use crate::handler::text;
-use http::header::{HeaderValue, LOCATION, SET_COOKIE, USER_AGENT, WWW_AUTHENTICATE};
+use http::header::{ACCEPT, HeaderValue, LOCATION, SET_COOKIE, USER_AGENT, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::uri::PathAndQuery;
 use http::{Method, Response, StatusCode};
@@ -62,7 +62,7 @@ impl SignIn {
         let answer = match head.uri.path() {
             _ if visit.is_exposed() => Err(Refusal::NoTls),
             SIGN_OUT if is_post => Ok(self.sign_out(visit, &cookies)),
-            SIGN_OUT => Ok(pages::sign_out(visit.name)),
+            SIGN_OUT => Ok(pages::sign_out(&visit.face())),
             SESSION if is_post => self.adopt(visit, body).await,
             path if is_post && path.starts_with(SIGN_IN) => {
                 self.sign_in(visit, &target, is_browser(&head), body).await
@@ -70,13 +70,13 @@ impl SignIn {
             _ if head.headers.contains_key("service-worker") => Ok(pages::stand_in_worker()),
             _ => Err(refusal),
         };
-        answer.unwrap_or_else(|refusal| self.refuse(visit, refusal, &target, is_browser(&head)))
+        answer.unwrap_or_else(|refusal| self.refuse(visit, refusal, &target, &head))
     }
 
-    fn refuse(&self, visit: Visit<'_>, refusal: Refusal, target: &str, is_browser: bool) -> Response<Reply> {
+    fn refuse(&self, visit: Visit<'_>, refusal: Refusal, target: &str, head: &Parts) -> Response<Reply> {
         let known = self.credentials.borrow();
         // Git and WebDAV clients send credentials only after a challenge. A browser would show a dialog in place of the form.
-        let challenges = !is_browser
+        let challenges = !is_browser(head)
             && known
                 .tokens
                 .0
@@ -86,7 +86,9 @@ impl SignIn {
             Refusal::NoSession if known.password.is_none() && !challenges => Refusal::NoPassword,
             other => other,
         };
-        let response = pages::form(visit.name, target, &refusal);
+        let accepted = head.headers.get(ACCEPT).and_then(|types| types.to_str().ok());
+        let shows_html = is_browser(head) || accepted.is_some_and(|types| types.contains("text/html"));
+        let response = pages::form(&visit.face(), visit.name, target, &refusal, shows_html);
         match challenges && response.status() == StatusCode::UNAUTHORIZED {
             true => pages::with(response, WWW_AUTHENTICATE, "Basic realm=\"Bramble token\""),
             false => response,
@@ -126,7 +128,7 @@ impl SignIn {
         let others: Vec<(&str, String)> = others.map(|other| (other, signed(other))).collect();
         let response = match others.is_empty() {
             true => pages::with(text(StatusCode::SEE_OTHER, "Signed in.\n"), LOCATION, target),
-            false => pages::hand_over(target, &others),
+            false => pages::hand_over(&visit.face(), target, &others),
         };
         Ok(pages::with(
             response,
@@ -169,7 +171,7 @@ impl SignIn {
 
     /// Ends the sessions of both schemes. Other sites can't sign a browser out, as their posts lack the cookies.
     fn sign_out(&self, visit: Visit<'_>, cookies: &[String]) -> Response<Reply> {
-        let mut response = pages::signed_out(visit.name);
+        let mut response = pages::signed_out(&visit.face());
         for is_tls in [false, true] {
             let scope = Scope {
                 name: visit.name,

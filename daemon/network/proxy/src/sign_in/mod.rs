@@ -18,6 +18,7 @@ use crate::visitor::Visitor;
 use admission::SignInThrottle;
 use anonymous::Anonymous;
 use guesses::Guesses;
+use guestpages::Face;
 use http::request::Parts;
 use model::sign_in::{SessionId, SignedOut, Tokens};
 use model::{Hidden, Timestamp};
@@ -66,6 +67,10 @@ pub struct Visit<'a> {
 }
 
 impl Visit<'_> {
+    fn face(&self) -> Face {
+        self.site.face(self.name, self.visitor.is_on_lan)
+    }
+
     fn scope(&self) -> Scope<'_> {
         Scope {
             name: self.name,

@@ -3,14 +3,12 @@
 use super::endpoints::{SESSION, SIGN_IN, SIGN_OUT};
 use crate::body::Reply;
 use crate::handler::text;
+use guestpages::{Face, POLICY};
 use http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderValue, IntoHeaderName};
 use http::{Response, StatusCode};
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{Markup, PreEscaped, html};
 use std::time::Duration;
 
-const STYLE: &str = ":root{color-scheme:light dark}body{font:1rem system-ui;max-width:20rem;margin:20vh auto 0;padding:1rem}\
-    h1{font-size:1.4rem;overflow-wrap:anywhere}input,button{font:inherit;box-sizing:border-box;width:100%;margin:.4rem 0;padding:.6rem}";
-pub const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
 /// Posts each session to its name, and follows the page's link. A name that does not answer delays that only briefly.
 const HAND_OVER: &str = "
     const posts = [...document.querySelectorAll('data')].map(({ value, dataset }) => {
@@ -43,7 +41,8 @@ pub fn with(mut response: Response<Reply>, name: impl IntoHeaderName, value: &st
     response
 }
 
-pub fn form(name: &str, target: &str, refusal: &Refusal) -> Response<Reply> {
+/// The form, or a line of text for a client that shows no HTML.
+pub fn form(face: &Face, name: &str, target: &str, refusal: &Refusal, shows_html: bool) -> Response<Reply> {
     let (status, note) = match refusal {
         Refusal::NoSession => (StatusCode::UNAUTHORIZED, String::new()),
         Refusal::WrongPassword => (StatusCode::UNAUTHORIZED, "The password is wrong.".to_owned()),
@@ -70,6 +69,14 @@ pub fn form(name: &str, target: &str, refusal: &Refusal) -> Response<Reply> {
             );
         }
     };
+    if !shows_html {
+        let line = if note.is_empty() {
+            "Sign in first."
+        } else {
+            note.as_str()
+        };
+        return text(status, format!("{line}\n"));
+    }
     let content = html! {
         @if !note.is_empty() { p role="alert" { (note) } }
         @if status != StatusCode::FORBIDDEN {
@@ -80,21 +87,31 @@ pub fn form(name: &str, target: &str, refusal: &Refusal) -> Response<Reply> {
             p { small { "To sign out later, open " (name) (SIGN_OUT) } }
         }
     };
-    page(status, &format!("Sign in to {name}"), content)
+    page(status, face, &format!("Sign in to {}", face.title), content)
 }
 
-pub fn sign_out(name: &str) -> Response<Reply> {
+pub fn sign_out(face: &Face) -> Response<Reply> {
     let content = html! { form method="post" action=(SIGN_OUT) { button { "Sign out" } } };
-    page(StatusCode::OK, &format!("Sign out of {name}"), content)
+    page(
+        StatusCode::OK,
+        face,
+        &format!("Sign out of {}", face.title),
+        content,
+    )
 }
 
-pub fn signed_out(name: &str) -> Response<Reply> {
+pub fn signed_out(face: &Face) -> Response<Reply> {
     let content = html! { a href="/" { "Sign in again" } };
-    page(StatusCode::OK, &format!("Signed out of {name}"), content)
+    page(
+        StatusCode::OK,
+        face,
+        &format!("Signed out of {}", face.title),
+        content,
+    )
 }
 
 /// Signs the browser in at other names, each with its session, on the way to `target`.
-pub fn hand_over(target: &str, sessions: &[(&str, String)]) -> Response<Reply> {
+pub fn hand_over(face: &Face, target: &str, sessions: &[(&str, String)]) -> Response<Reply> {
     let content = html! {
         a href=(target) { "Continue" }
         @for (name, session) in sessions { data value=(session) data-url={ "//" (name) (SESSION) } {} }
@@ -102,7 +119,7 @@ pub fn hand_over(target: &str, sessions: &[(&str, String)]) -> Response<Reply> {
     };
     let policy = format!("{POLICY}; script-src 'unsafe-inline'; connect-src *");
     with(
-        page(StatusCode::OK, "Signed in", content),
+        page(StatusCode::OK, face, "Signed in", content),
         CONTENT_SECURITY_POLICY,
         &policy,
     )
@@ -119,20 +136,9 @@ pub fn stand_in_worker() -> Response<Reply> {
     with(response, "service-worker-allowed", "/")
 }
 
-pub fn page(status: StatusCode, title: &str, content: Markup) -> Response<Reply> {
-    let page = html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                title { (title) }
-                style { (PreEscaped(STYLE)) }
-            }
-            body { main { h1 { (title) } (content) } }
-        }
-    };
+pub fn page(status: StatusCode, face: &Face, heading: &str, content: Markup) -> Response<Reply> {
     let response = with(
-        text(status, page.into_string()),
+        text(status, guestpages::card(face, heading, content)),
         CONTENT_TYPE,
         "text/html; charset=utf-8",
     );
