@@ -17,9 +17,6 @@ use model::usage_history::{Period, SeriesKind};
 use model::{Availability, Node, NodeState, SubjectKind, TakeoverStatus};
 
 pub(super) const ABOVE: Option<(&str, &str)> = Some(("#/boards", "Boards"));
-/// Explains what removing a board does.
-pub(super) const FORGOTTEN: &str = "Only for a board that is permanently lost. The cluster forgets the board, and all containers and \
-     volumes that only it has. If the board returns, it does not rejoin until you run docker swarm join on it.";
 const DRAINED: &str = "Its services move to other boards, with their volumes. Services that can only run here stop until it runs services again.";
 
 /// All boards by name; only this one while the cluster is unreachable.
@@ -54,6 +51,13 @@ fn list(view: &View<'_>, apps: &[App<'_>], period: Period) -> Markup {
         .is_none()
         .then(|| graph::history(view, None, None, period))
         .and_then(Result::ok);
+    let mut boards = all(view.state);
+    // The drawing has the memory as placement counts it. A second, slightly different figure would confuse.
+    if view.state.silence.is_none() && boards.len() <= computer::MAX_BOARDS {
+        for board in &mut boards {
+            board.gauges.retain(|gauge| gauge.name != "Memory");
+        }
+    }
     let buttons = html! {
         div.buttons {
             @if view.is_admin() && view.state.has_images() { a.button href="#/boards/update" { "Check for updates" } }
@@ -72,7 +76,7 @@ fn list(view: &View<'_>, apps: &[App<'_>], period: Period) -> Markup {
             @for warning in &history.warnings { p.quiet { (warning) } }
         }
         ul #boards {
-            @for (number, board) in all(view.state).into_iter().enumerate() {
+            @for (number, board) in boards.iter().enumerate() {
                 li.card.board id={ "board-" (board.id) } {
                     div {
                         div.title {
@@ -152,11 +156,11 @@ fn board(view: &View<'_>, apps: &[App<'_>], node: &Node, period: Period) -> Mark
             }
         }
         (graph::past(view, (SeriesKind::Board, board.name.as_str()), &["boards", board.id.as_str()], period))
-        @if view.is_admin() { (actions(node, &board)) }
+        @if view.is_admin() { (actions(view, node, &board)) }
     }
 }
 
-fn actions(node: &Node, board: &Board) -> Markup {
+fn actions(view: &View<'_>, node: &Node, board: &Board) -> Markup {
     let is_lost = node.status.state == NodeState::Down && board.level == Level::Bad;
     let to = format!("/act/nodes/{}", node.id);
     let target = Target(&to, &[]);
@@ -169,7 +173,7 @@ fn actions(node: &Node, board: &Board) -> Markup {
             (target.buttons("activate", &[("activate", "Let it run services again")]))
         }
         @if is_lost {
-            (target.confirm("remove", FORGOTTEN, ("remove", &format!("Remove {}", board.name))))
+            (super::lost::removal(view, "remove", node.id.as_str(), &board.name))
         } @else {
             (target.confirm("restart", "The board will be offline for a minute or two.", ("restart", &format!("Restart {}", board.name))))
         }

@@ -105,7 +105,7 @@ fn graph(series: &Series, period: Period) -> Markup {
         figure data-measure=(name) {
             figcaption { (name) span { @if low != high { (low) " to " } (high) @if is_in_cores { " cores" } } }
             svg viewBox={ "0 0 " (series.values.len()) " " (HEIGHT) } preserveAspectRatio="none" aria-hidden="true" {
-                path d=(area(&series.values, peak.saturating_add(peak / 10).max(least_scale))) {}
+                path d=(area(&series.values, peak.saturating_add(peak / 2).max(least_scale))) {}
             }
             p.axis aria-hidden="true" { span { (length(period)) " ago" } span { "now" } }
         }
