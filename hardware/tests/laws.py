@@ -28,14 +28,14 @@ def library(script, *args):
 
 
 def scripts():
-    """Every shell script of the repository, known by its first line."""
+    """Every shell script of the repository, known by its extension or its first line."""
     listed = subprocess.run(["git", "-c", "safe.directory=*", "ls-files", "--cached", "--others", "--exclude-standard"], cwd=REPOSITORY, check=True, capture_output=True, text=True)
     for name in listed.stdout.splitlines():
         path = REPOSITORY / name
         if path.is_file() and not path.is_symlink():
             with open(path, "rb") as file:
                 head = file.readline(100)
-            if re.match(rb"#!.*\b(ba|da|)sh\b|# shellcheck shell=", head):
+            if path.suffix == ".sh" or re.match(rb"#!.*\b(ba|da|)sh\b|# shellcheck shell=", head):
                 yield path
 
 

@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Runs Debian's sshd for a test, with settings, users and keys of its own: $1 is the program, $2 a folder for all of these, $3 a port on
 # loopback. Called in a mount namespace of its own, as the users are bound over the machine's.
 set -e

@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # The program of `cargo lab failover`, for busybox: appends numbered records to a file, and reports each once it is synced.
 #
 # COUNTER is where reports go: address and port. First comes the board's name with the length of the file as it was found, then that
@@ -5,6 +6,7 @@
 file=/data/records
 touch $file
 number=$(($(wc -c <$file) / 64))
+# shellcheck disable=SC2086 # COUNTER is two arguments.
 {
     echo "$BOARD $((number * 64))"
     head -c $((number * 64)) $file

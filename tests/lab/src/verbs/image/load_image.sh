@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # On a board: an image of nothing but its static busybox, saved, removed and loaded again.
 set -e
 dir=$(mktemp -d)

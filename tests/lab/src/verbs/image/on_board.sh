@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # On a board: what the image and its kernel are to be. Each check says `ok NAME: what it saw` or `FAILED NAME: …`.
 check() {
     name=$1
