@@ -29,7 +29,6 @@ const UNPACK: &str = "import glob, sys, zipfile\n\
 /// When one cannot be had.
 pub fn fetch_for_first_tier() -> Result<()> {
     docker_releases::of_image()?;
-    docker_releases::oldest()?;
     docker_releases::recorded()?;
     debian("docker-buildx").map(drop)
 }

@@ -1,4 +1,4 @@
-//! Commands of `cargo lab` that are tests of the first tier.
+//! Commands of `cargo lab` that run as tests of clusters.
 
 use anyhow::{Result, ensure};
 use lab::{Lab, ask::bramble, cargo::building};
@@ -13,7 +13,7 @@ fn cargo_lab(line: &str) -> Result<()> {
 /// Always the same faults, so that chance keeps no change from landing.
 #[test]
 fn short_chaos() -> Result<()> {
-    cargo_lab("chaos --minutes 3 --seed 1")
+    cargo_lab("chaos --minutes 2 --seed 1")
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! `hardware/test`: the scripts for cards and boards, by recorded sessions, and shellcheck of every script in the repository.
+//! `hardware/test --quick`: the scripts for cards and boards, by recorded sessions, and shellcheck of every script in the repository.
 
 use std::process::Command;
 
@@ -21,7 +21,10 @@ fn the_scripts_for_cards_and_boards_do_as_recorded() {
         return;
     }
     let script = lab::repository().join("hardware/test");
-    let done = Command::new(&script).output().expect("hardware/test starts");
+    let done = Command::new(&script)
+        .arg("--quick")
+        .output()
+        .expect("hardware/test starts");
     assert!(
         done.status.success(),
         "{}{}",

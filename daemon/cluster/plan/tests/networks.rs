@@ -8,6 +8,7 @@ mod lifetimes;
 mod mesh;
 mod simulated;
 
+use crate::simulated::effort;
 use proptest::prelude::{Just, ProptestConfig, Strategy, any, prop, prop_assert_eq, prop_oneof, proptest};
 use simulated::{BOARDS, Event, SimulatedNetworks};
 
@@ -28,7 +29,7 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(128))]
+    #![proptest_config(ProptestConfig::with_cases(effort(12, 128)))]
 
     #[test]
     #[ignore = "long simulation"]

@@ -1,6 +1,6 @@
 //! Operations end done or undone, whatever fails in whichever phase, and no task ever runs without a row that was written.
 
-use crate::simulated::{SECOND, SimulatedCluster, disks, node_id, spec};
+use crate::simulated::{SECOND, SimulatedCluster, disks, effort, node_id, spec};
 use jiff::SignedDuration;
 use management::*;
 use model::*;
@@ -164,7 +164,7 @@ fn replication_ends_done_or_undone_after_a_fault_in_any_phase() {
 #[test]
 #[ignore = "long simulation"]
 fn database_never_runs_without_its_rows_in_random_lives() {
-    for seed in 0..40 {
+    for seed in 0..effort(4, 40) {
         let mut simulated = with_database(seed);
         simulated.short_lived = seed % 2 == 0;
         for _ in 0..60 {

@@ -4,7 +4,7 @@
 //! `BRAMBLE_DAYS=365 BRAMBLE_SEEDS=20 cargo test -p bramble-plan simulation:: -- --ignored --nocapture` lives longer than CI
 //! has time for; a life that goes wrong names its seed, and `BRAMBLE_SEED=n` lives that one again.
 
-use crate::simulated::{self, SimulatedCluster, laws, spec};
+use crate::simulated::{self, SimulatedCluster, effort, laws, spec};
 use jiff::SignedDuration;
 use model::{Ailment, Availability, NodeState, TaskState};
 use proptest::prelude::*;
@@ -139,7 +139,7 @@ fn rest(simulated: &mut SimulatedCluster) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(effort(8, 64)))]
 
     /// Whatever happened: once it stops, the service is what its user wants.
     #[test]
@@ -174,20 +174,21 @@ const SERVICES: [&str; 9] = ["db", "web", "api", "pack", "luck", "soft", "each",
 #[test]
 #[ignore = "long simulation"]
 fn random_lives_end_well() {
-    let days = number("BRAMBLE_DAYS", 2);
+    let days = std::env::var("BRAMBLE_DAYS").ok();
+    let hours = days.map_or(effort(8, 48), |days| 24 * days.parse::<i64>().unwrap());
     let only = std::env::var("BRAMBLE_SEED")
         .ok()
         .and_then(|seed| seed.parse().ok());
-    let seeds = only.map_or(1..=number("BRAMBLE_SEEDS", 3), |seed| seed..=seed);
+    let seeds = only.map_or(1..=number("BRAMBLE_SEEDS", effort(2, 3)), |seed| seed..=seed);
     for seed in seeds {
-        println!("seed {seed}, {days} days");
+        println!("seed {seed}, {hours} hours");
         // One life in two has leaders that end in the middle of their plans.
-        let summary = live(seed, days, seed % 2 == 0);
+        let summary = live(seed, hours, seed % 2 == 0);
         println!("  {summary}");
     }
 }
 
-fn live(seed: u64, days: u64, short_lived: bool) -> String {
+fn live(seed: u64, hours: i64, short_lived: bool) -> String {
     let mut simulated = SimulatedCluster::new(BOARDS, seed);
     simulated.short_lived = short_lived;
     let mut rng = StdRng::seed_from_u64(seed);
@@ -229,8 +230,8 @@ fn live(seed: u64, days: u64, short_lived: bool) -> String {
         let words: Vec<&str> = words.split(' ').collect();
         spec::create(&mut simulated, name, &words);
     }
-    let end = simulated.start + SignedDuration::from_hours(24 * days as i64);
-    let peace = SignedDuration::from_hours(24 * 7.min(days as i64 - 1));
+    let end = simulated.start + SignedDuration::from_hours(hours);
+    let peace = SignedDuration::from_hours((hours / 2).min(7 * 24));
     let mut due = simulated.start + peace;
     let mut count = 0_u64;
     while simulated.now < end {

@@ -3,7 +3,7 @@
 //!
 //! `PROPTEST_CASES=n PROPTEST_RNG_SEED=$RANDOM cargo test -p bramble-plan volumes::` tries n new cases.
 
-use crate::simulated::{self, SimulatedCluster, assigned, node_id, spec, volumes};
+use crate::simulated::{self, SimulatedCluster, assigned, effort, node_id, spec, volumes};
 use jiff::SignedDuration;
 use model::{Availability, CopyState, NodeId, NodeState, TaskState};
 use proptest::prelude::*;
@@ -261,7 +261,7 @@ fn a_person_moves_volumes_that_are_used_together() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(128))]
+    #![proptest_config(ProptestConfig::with_cases(effort(16, 128)))]
 
     #[test]
     #[ignore = "long simulation"]

@@ -2,6 +2,7 @@
 
 use super::laws::virtual_address;
 use super::simulated::{Event, SimulatedNetworks};
+use crate::simulated::effort;
 use model::*;
 use std::collections::BTreeSet;
 
@@ -74,7 +75,7 @@ fn a_service_keeps_its_address_for_tasks_that_still_wait_for_theirs() {
 fn thousands_of_networks_come_and_go_and_leave_their_subnets() {
     let mut simulated = SimulatedNetworks::new(24);
     let mut all = BTreeSet::new();
-    for _ in 0..10_000 {
+    for _ in 0..effort(1_000, 10_000) {
         simulated.happen(&Event::MakeNetwork);
         let network = simulated.view.network(&simulated.overlays()[0]).unwrap().clone();
         let configs = network

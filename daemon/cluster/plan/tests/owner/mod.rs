@@ -14,7 +14,7 @@ mod memory;
 mod room;
 
 use crate::saved_folders::with_folder;
-use crate::simulated::{disks, node_id, spec};
+use crate::simulated::{disks, effort, node_id, spec};
 use home::{Home, move_to, protection};
 use management::*;
 use model::*;
@@ -59,8 +59,8 @@ const FOLDER_STEPS: [(&str, Step); 8] = [
     ("change the leader", |home, _| home.simulated.new_leader()),
 ];
 
-fn seeds(usual: u64) -> std::ops::Range<u64> {
-    std::env::var("OWNER_SEEDS").map_or(0..usual, |seeds| {
+fn seeds(thorough: u64) -> std::ops::Range<u64> {
+    std::env::var("OWNER_SEEDS").map_or(0..effort(thorough.div_ceil(6), thorough), |seeds| {
         let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
         first.parse().unwrap()..end.parse().unwrap()
     })

@@ -1,6 +1,7 @@
 //! Seeded households install apps one by one, until a board is overfull. `--nocapture` shows the figures, and `BRAMBLE_HOUSEHOLDS` sets their number.
 
 use super::{Household, MIB, empty_board};
+use crate::simulated::effort;
 use bramble_plan::usage::{Load, UsageReports};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -74,7 +75,8 @@ fn fill(home: &mut Household, boards: &[u64], apps: &[u64]) -> usize {
 
 #[test]
 fn nine_tenths_of_the_best_packing_fit() {
-    let households = std::env::var("BRAMBLE_HOUSEHOLDS").map_or(12, |text| text.parse::<u64>().unwrap());
+    let households =
+        std::env::var("BRAMBLE_HOUSEHOLDS").map_or(effort(3, 12), |text| text.parse::<u64>().unwrap());
     let (mut counting, mut measuring, mut best) = (0, 0, 0);
     for seed in 0..households {
         let (boards, apps) = seeded(seed);
@@ -95,7 +97,7 @@ fn nine_tenths_of_the_best_packing_fit() {
 
 #[test]
 fn nothing_moves_in_a_steady_week() {
-    for seed in 0..3 {
+    for seed in 0..effort(1, 3) {
         let (boards, apps) = seeded(seed);
         let mut home = Household::new(&boards);
         let apps = &apps[..at_best(&boards, &apps) * 3 / 4];

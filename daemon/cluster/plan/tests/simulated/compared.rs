@@ -1,5 +1,6 @@
 //! Simulated plans are made twice: with the cache of the plans before it, and by a look at the whole cluster. Both must decide the same.
 
+use super::effort::is_thorough;
 use bramble_plan::{Plan, PlanCache, Reports};
 use model::Timestamp;
 use rand::rngs::StdRng;
@@ -7,7 +8,7 @@ use rand::{Rng as _, TryRng};
 use state::View;
 use std::convert::Infallible;
 
-/// So many plans of a life are all compared. Of a longer life only a sample is, unless `BRAMBLE_DAYS` is set.
+/// A thorough run compares so many first plans of a life. Of all other plans only a sample is compared, unless `BRAMBLE_DAYS` is set.
 const ALL_COMPARED: u64 = 5_000;
 /// One plan in so many. A decision that the cache misses stays missing until its subject changes again.
 const SAMPLE: u64 = 7;
@@ -24,22 +25,23 @@ impl Plans {
     /// The plan that is made with the cache.
     pub fn next(&mut self, view: &View, reports: &Reports, now: Timestamp, rng: &mut StdRng) -> Plan {
         self.count += 1;
-        if self.count <= ALL_COMPARED
+        let is_early = self.count <= ALL_COMPARED;
+        if is_early && is_thorough()
             || self.count.is_multiple_of(SAMPLE)
             || std::env::var_os("BRAMBLE_DAYS").is_some()
         {
             return compared(&mut self.cache, view, reports, now, rng);
+        }
+        if is_early {
+            // A tape draws numbers in its own way, and a seed must give the same life as in a thorough run.
+            return self.cache.plan(view, reports, now, &mut Tape::new(rng));
         }
         self.cache.plan(view, reports, now, rng)
     }
 }
 
 fn compared(cache: &mut PlanCache, view: &View, reports: &Reports, now: Timestamp, rng: &mut StdRng) -> Plan {
-    let mut tape = Tape {
-        rng,
-        numbers: Vec::new(),
-        position: 0,
-    };
+    let mut tape = Tape::new(rng);
     let whole = bramble_plan::plan(view, reports, now, &mut tape);
     tape.position = 0;
     let cached = cache.plan(view, reports, now, &mut tape);
@@ -64,6 +66,16 @@ struct Tape<'a> {
     rng: &'a mut StdRng,
     numbers: Vec<u64>,
     position: usize,
+}
+
+impl<'a> Tape<'a> {
+    fn new(rng: &'a mut StdRng) -> Self {
+        Tape {
+            rng,
+            numbers: Vec::new(),
+            position: 0,
+        }
+    }
 }
 
 impl TryRng for Tape<'_> {

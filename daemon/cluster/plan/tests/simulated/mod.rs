@@ -8,9 +8,12 @@ pub mod assigned;
 pub mod compared;
 pub mod devices;
 pub mod disks;
+mod effort;
 pub mod laws;
 pub mod spec;
 pub mod volumes;
+
+pub use effort::effort;
 
 use bramble_plan::{Limits, NodeReport, Part, Plan, Reason, Reports, parts};
 use jiff::SignedDuration;

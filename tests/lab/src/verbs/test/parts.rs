@@ -76,7 +76,7 @@ pub const E2E: Part = first_tier(
 pub const CHAOS: Part = first_tier(
     "chaos",
     "Random faults, the same in each run",
-    4,
+    3,
     &[&BUILD],
     Work::Clusters("test(=short_chaos)"),
 );
@@ -169,11 +169,11 @@ const RELEASE_BUILD: Part = Part {
 pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "clients",
-        covers: "docker-py, Ansible, OpenTofu, Compose, buildx and Prometheus",
+        covers: "Three releases of the docker command, docker-py, Ansible, OpenTofu, Compose, buildx and Prometheus",
         minutes: 8,
         needs: &[&BUILD],
         paths: &[&["daemon/api", "daemon/engine", "tests/clients"]],
-        work: Work::Clusters("package(bramble-clients) and not test(/^(manual|docker_releases)::/)"),
+        work: Work::Clusters("package(bramble-clients) and not test(/^manual::/)"),
     },
     &Part {
         name: "e2e-lan",
@@ -476,6 +476,142 @@ pub const SECOND_TIER: &[&Part] = &[
             "tests/e2e/tests/page",
         ]],
         work: Work::Clusters("package(bramble-e2e) and test(/^page_(buttons|remedies)::/)"),
+    },
+    &Part {
+        name: "e2e-faults",
+        covers: "Boards that are off or cut off, also under requests; wrong clocks and join keys; failing and lost cards; conditions in every display",
+        minutes: 4,
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/adapter",
+            "daemon/bramble/src",
+            "daemon/cluster",
+            "daemon/controllers",
+            "daemon/hardware/appliance",
+            "daemon/model/src/condition",
+            "daemon/network",
+            "tests/e2e/tests/clocks",
+            "tests/e2e/tests/conditions",
+            "tests/e2e/tests/disks",
+            "tests/e2e/tests/faults",
+            "tests/e2e/tests/formation",
+            "tests/e2e/tests/lost_card",
+            "tests/e2e/tests/mesh",
+            "tests/e2e/tests/node_calls",
+            "tests/e2e/tests/shared",
+            "tests/e2e/tests/two_boards",
+        ]],
+        work: Work::Clusters(
+            "package(bramble-e2e) and (test(/^(conditions|lost_card)::/) \
+             or test(/^formation::(a_mistyped_join_key|founders_that_were_alone)/) \
+             or test(faults::services_go_on_while_boards_are_off) \
+             or test(mesh::a_published_port_is_served_while) \
+             or test(shared::clocks_are_wrong) \
+             or test(two_boards::a_copy_that_is_wrong))",
+        ),
+    },
+    &Part {
+        name: "e2e-engine",
+        covers: "Containers and their networks across boards, the same answers from every board, prunes, large objects, stack files, the demo",
+        minutes: 4,
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/adapter",
+            "daemon/api",
+            "daemon/cluster",
+            "daemon/engine",
+            "daemon/network/dataplane",
+            "daemon/spec",
+            "tests/e2e/tests/any_board",
+            "tests/e2e/tests/board",
+            "tests/e2e/tests/container_networks",
+            "tests/e2e/tests/containers_of_all_boards",
+            "tests/e2e/tests/default_network",
+            "tests/e2e/tests/docker_engine",
+            "tests/e2e/tests/handover",
+            "tests/e2e/tests/images",
+            "tests/e2e/tests/large_objects",
+            "tests/e2e/tests/prune",
+            "tests/e2e/tests/reasons",
+            "tests/e2e/tests/shared",
+            "tests/e2e/tests/stacks",
+            "tests/e2e/tests/standalone",
+            "tests/lab/src/verbs/demo",
+        ]],
+        work: Work::Clusters(
+            "package(bramble-e2e) and test(/^(board::|images::unused_images_go)/) \
+             or test(/^shared::two_boards_(answer_alike|keep_what_services_need)/) \
+             or test(/^shared::three_boards_run_(standalone_containers|large_services)/) \
+             or test(/^the_demo_runs/)",
+        ),
+    },
+    &Part {
+        name: "e2e-data",
+        covers: "Programs keep their data through changes, moves and lost boards; a cluster on new cards; the manual's guide to PostgreSQL",
+        minutes: 4,
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/adapter",
+            "daemon/clients/apps/src",
+            "daemon/clients/cli",
+            "daemon/clients/workflows",
+            "daemon/cluster/controlapi",
+            "daemon/cluster/executor",
+            "daemon/cluster/plan/src",
+            "daemon/controllers",
+            "daemon/docs/guide/postgresql.md",
+            "daemon/storage",
+            "tests/clients/tests/manual",
+            "tests/e2e/tests/app_data",
+            "tests/e2e/tests/backup.rs",
+            "tests/e2e/tests/data.rs",
+            "tests/e2e/tests/operations",
+            "tests/e2e/tests/volume_move",
+            "tests/e2e/tests/whole_apps",
+        ]],
+        work: Work::Clusters(
+            "package(bramble-e2e) and test(/^(app_data|data|volume_move|whole_apps)::/) \
+             or test(backup::the_cluster_comes_back_on_new_cards) \
+             or test(/^manual::postgresql::/)",
+        ),
+    },
+    &Part {
+        name: "e2e-page-forms",
+        covers: "The page's size, forms, roles and shell; a slow or lost board; a disk and a takeover",
+        minutes: 3,
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/clients/web",
+            "tests/e2e/tests/page",
+            "tests/e2e/tests/shared",
+        ]],
+        work: Work::Clusters("test(/^(page_hardware::|shared::.*_the_web_page$)/)"),
+    },
+    &Part {
+        name: "simulations",
+        covers: "The planner's simulations with all their seeds",
+        minutes: 7,
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/cluster/controlapi",
+            "daemon/cluster/plan",
+            "daemon/cluster/state",
+            "daemon/management",
+            "daemon/model",
+            "daemon/spec",
+        ]],
+        work: Work::Commands(&[
+            // With the compiler and the features of the part `build`, whose libraries are used again.
+            "BRAMBLE_THOROUGH=1 RUSTC_WORKSPACE_WRAPPER=clippy-driver cargo test --workspace --test simulated -- --include-ignored",
+        ]),
+    },
+    &Part {
+        name: "scripts",
+        covers: "All of `hardware/test`: flashing, provisioning, the initramfs, the scripts for releases",
+        minutes: 2,
+        needs: &[&SETUP],
+        paths: &[&[".github", "cross", "hardware", "image"]],
+        work: Work::Commands(&["hardware/test"]),
     },
     &Part {
         name: "stores",
@@ -817,10 +953,13 @@ pub fn other_clusters() -> String {
 }
 
 impl Part {
-    /// The first of the changed files that calls for this part. Pages of the documentation call for none.
+    /// The first of the changed files that calls for this part. A page of the documentation counts only if the part names that page.
     pub fn called_for_by<'a>(&self, changed: &[&'a str]) -> Option<&'a str> {
-        let mut code = changed.iter().copied().filter(|file| !file.ends_with(".md"));
-        code.find(|file| self.paths.concat().iter().any(|path| file.starts_with(path)))
+        let paths = self.paths.concat();
+        changed.iter().copied().find(|file| match file.ends_with(".md") {
+            true => paths.contains(file),
+            false => paths.iter().any(|path| file.starts_with(path)),
+        })
     }
 
     fn is_or_needs(&self, other: &Part) -> bool {
@@ -845,10 +984,17 @@ mod tests {
         assert!(called("image/initramfs/init").contains(&"image-cuts"));
         assert!(called("daemon/hardware/card/src/files.rs").contains(&"image-wifi"));
         assert!(called("tests/lab/src/verbs/image/status.rs").contains(&"image-status"));
+        assert_eq!(called("daemon/docs/guide/postgresql.md"), ["e2e-data"]);
         assert_eq!(called("image/README.md"), [""; 0]);
         assert_eq!(
             called("daemon/clients/web/src/app.rs"),
-            ["e2e-boards", "e2e-page", "e2e-household", "e2e-remedies"]
+            [
+                "e2e-boards",
+                "e2e-page",
+                "e2e-household",
+                "e2e-remedies",
+                "e2e-page-forms"
+            ]
         );
     }
 
