@@ -9,6 +9,7 @@ mod matrix;
 mod nextest;
 mod outcome;
 mod parts;
+mod processors;
 mod report;
 mod runner;
 #[cfg(test)]
@@ -241,7 +242,10 @@ fn units(aside: Aside) -> Result<Suite> {
     let targets = [UNIT_TARGETS.to_owned()];
     compile(&targets, aside)?;
     // Some of these tests call cargo, which would rebuild the workspace with other settings.
-    Ok(Suite::list("default", &targets, &SETTINGS)?.with_environment(environment(&SETTINGS)))
+    let suite = Suite::list("default", &targets, &SETTINGS)?.with_environment(environment(&SETTINGS));
+    // Many of them wait for timers, disks or containers, so one test for each core would leave cores idle.
+    let threads = 2 * thread::available_parallelism()?.get();
+    Ok(suite.with_environment([("NEXTEST_TEST_THREADS", threads.to_string())]))
 }
 
 /// The variables that tests get.

@@ -12,6 +12,7 @@ use verdict::Note;
 use super::{
     outcome,
     parts::{self, Part, Work},
+    processors::ProcessorTime,
 };
 
 /// The lines of a failed test's error that are repeated at the end: a CI service may show only the end of a log.
@@ -50,11 +51,12 @@ impl Report {
 
     /// Does a part, or a step of it, unless a part that it needs has failed.
     pub fn part(&self, part: &Part, act: impl FnOnce() -> Result<()>) {
-        let began = self.since.seconds();
+        let (began, before) = (self.since.seconds(), ProcessorTime::now());
         println!("=== {}, after {:.0} minutes", part.name, began / 60.0);
         let done = self.check_needs(part).and_then(|()| act());
         let took = self.since.seconds() - began;
-        println!("=== {}: ended after {took:.0} s", part.name);
+        let meanwhile = ProcessorTime::now().since(before);
+        println!("=== {}: ended after {took:.0} s; {meanwhile}", part.name);
         self.note(part, |row| {
             row.began.get_or_insert(began);
             row.took += took;
