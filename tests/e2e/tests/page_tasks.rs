@@ -244,9 +244,9 @@ fn name_an_app(owner: &mut Owner<'_>) -> Result<()> {
 
 fn see_volumes(owner: &mut Owner<'_>) -> Result<()> {
     follow(&mut owner.browser, "/storage")?;
-    owner
-        .browser
-        .until(r"/blog_data\s+blog · board-\d\s+3 MB/.test(document.querySelector('#volumes').innerText)")?;
+    owner.browser.until(
+        r"/blog's data\s+blog · board-\d\s+3 MB/.test(document.querySelector('#volumes').innerText)",
+    )?;
     audit(&mut owner.browser, "storage")
 }
 

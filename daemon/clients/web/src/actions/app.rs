@@ -34,7 +34,10 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
                 let newer = Box::pin(passed_over::by_recovery(&api, spec)).await;
                 spec.passed_over = newer.map_err(of_workflow)?;
                 if !spec.passed_over.is_empty() && form.act() == "continue" {
-                    return Ok(Reply::Shown(passed_over_question(&spec.passed_over)));
+                    return Ok(Reply::Shown(passed_over_question(
+                        &context.page.observer.names(),
+                        &spec.passed_over,
+                    )));
                 }
             }
             let started = operation::start(context, spec).await;

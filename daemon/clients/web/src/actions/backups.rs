@@ -64,10 +64,16 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
             let planned = restore_app::plan(client, form.required("app")?, Some(id), place);
             let planned = Box::pin(planned).await.map_err(of_workflow)?;
             if planned.is_partial && form.act() == "restore-app" {
-                return Ok(Reply::Shown(html::app_data::question(&planned.notices)));
+                return Ok(Reply::Shown(html::app_data::question(
+                    &context.page.observer.names(),
+                    &planned.notices,
+                )));
             }
             if planned.is_after_loss && form.act() == "restore-app" {
-                return Ok(Reply::Shown(html::app_data::loss_question(&planned.notices)));
+                return Ok(Reply::Shown(html::app_data::loss_question(
+                    &context.page.observer.names(),
+                    &planned.notices,
+                )));
             }
             OperationSpec::RestoreApp(planned.spec)
         }

@@ -142,7 +142,11 @@ pub(super) async fn remove(context: &Context, form: &Fields) -> Result<Reply, Re
             let volumes = Box::pin(apps::volumes_of(&api, name)).await?;
             // Only volumes that the user has seen are deleted.
             if form.act() == "list-volumes" || form.text("volumes") != volumes.own.join(" ") {
-                return Ok(Reply::Shown(html::removal::question(name, &volumes)));
+                return Ok(Reply::Shown(html::removal::question(
+                    &context.page.observer.names(),
+                    name,
+                    &volumes,
+                )));
             }
             Box::pin(apps::remove(&api, name, &volumes.own)).await?;
             Ok(Reply::Go(

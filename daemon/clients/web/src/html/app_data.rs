@@ -6,6 +6,7 @@ use super::parts::section;
 use super::put_back::VolumeBackups;
 use crate::actions::files::snapshot_field;
 use crate::app::App;
+use crate::names::Names;
 use crate::place::{file_link, link};
 use crate::view::View;
 use maud::{Markup, html};
@@ -79,21 +80,21 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
 }
 
 /// The question if the chosen backup is from after a loss of files.
-pub(crate) fn loss_question(notices: &[String]) -> Markup {
+pub(crate) fn loss_question(names: &Names, notices: &[String]) -> Markup {
     html! {
         div.fields data-plan {
-            @for notice in notices { p.note { (notice) } }
+            @for notice in notices { p.note { (names.words(notice)) } }
             button.danger name="act" value="restore-app-after-loss" { "Restore this backup anyway" }
         }
     }
 }
 
 /// The question if the chosen backup restores only some of the app's volumes.
-pub(crate) fn question(notices: &[String]) -> Markup {
+pub(crate) fn question(names: &Names, notices: &[String]) -> Markup {
     html! {
         div.fields data-plan {
             p.note { "This backup restores only a part of an app, whose volumes may not match afterwards." }
-            @for notice in notices { p { (notice) } }
+            @for notice in notices { p { (names.words(notice)) } }
             button.danger name="act" value="restore-app-in-part" { "Restore that part" }
         }
     }

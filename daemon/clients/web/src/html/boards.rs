@@ -198,7 +198,7 @@ fn takeover(view: &View<'_>) -> Markup {
                 @let fields = html! {
                     p { "This board continues as the manager, in place of " (status.manager) "." }
                     @if !status.left_behind.is_empty() {
-                        p.note { "Only " (status.manager) " has " (status.left_behind.join(", ")) ". Their services wait for it." }
+                        p.note { "Only " (status.manager) " has " (view.words(&status.left_behind.join(", "))) ". Their services wait for it." }
                     }
                     // The field exists only with the text that it confirms.
                     @if !status.outdated.is_empty() {

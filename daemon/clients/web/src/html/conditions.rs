@@ -101,7 +101,7 @@ fn entry(view: &View<'_>, condition: &Condition, has_steps: bool, can_dismiss: b
                 (heading(view, condition, &title(view, condition), ""))
                 p { (with_commands(&view.words(&plain(&condition.message)))) @if condition.blocks_scheduling { " · no app can start there" } }
                 @if !condition.advice.is_empty() {
-                    @if has_remedy { (details(condition)) } @else { p.quiet { "What to do: " (with_commands(&condition.advice)) } }
+                    @if has_remedy { (details(condition)) } @else { p.quiet { "What to do: " (with_commands(&view.words(&condition.advice))) } }
                 }
             }
             (remedies::button(view, condition, !has_steps))

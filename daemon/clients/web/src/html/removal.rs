@@ -3,6 +3,7 @@
 use super::forms::Target;
 use super::parts::fold;
 use super::{discard, volume};
+use crate::names::Names;
 use crate::view::View;
 use ::apps::AppVolumes;
 use management::api;
@@ -36,12 +37,12 @@ fn amounts(view: &View<'_>, app: &str) -> Result<Markup, Markup> {
 }
 
 /// The second step.
-pub(crate) fn question(app: &str, volumes: &AppVolumes) -> Markup {
+pub(crate) fn question(names: &Names, app: &str, volumes: &AppVolumes) -> Markup {
     html! {
         div data-plan {
-            @for sentence in volumes.consequences() { p.note { (sentence) } }
+            @for sentence in volumes.consequences() { p.note { (names.words(&sentence)) } }
             input type="hidden" name="volumes" value=(volumes.own.join(" "));
-            button.danger name="act" value="remove-with-volumes" { "Delete " (app) " and its data" }
+            button.danger name="act" value="remove-with-volumes" { "Delete " (names.title(app)) " and its data" }
         }
     }
 }

@@ -169,7 +169,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Mar
     let above = Some(("#/storage", "Storage"));
     let all = match all(view) {
         Ok(all) => all,
-        Err(note) => return Some(html! { (head(name, above, html! {})) (note) }),
+        Err(note) => return Some(html! { (head(&view.words(name), above, html! {})) (note) }),
     };
     let one = all
         .iter()
@@ -179,7 +179,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Mar
         (one.state(), one.users(apps), Subject::volume(plain(&one.volume)));
     let files = html! { @if view.is_admin() { a.button.first href=(file_link(name, "", &[])) { "Files" } } };
     Some(html! {
-        (head(name, above, html! { (parts::state(level, state)) (files) }))
+        (head(&view.words(name), above, html! { (parts::state(level, state)) (files) }))
         (conditions::section(view, "attention", false, &|condition| condition.subject == subject))
         div.card #facts {
             dl.facts {
@@ -192,6 +192,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Mar
                 div { dt { "Apps" } dd.ports { @if users.is_empty() { "none" } @for name in &users { a href=(link(&["apps", name])) { (view.title(name)) } } } }
                 @if view.is_admin() { div { dt { "Backups" } dd { a href=(link(&["backups", "volume", &subject.name])) { "Browse and restore" } } } }
             }
+            (fold("volume-details", "Details", html! { dl.facts { (fact("Volume", &one.volume.name)) } }))
         }
         @if view.is_admin() { (actions(view, apps, one, &all)) }
     })

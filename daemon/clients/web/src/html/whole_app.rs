@@ -4,6 +4,7 @@ use super::forms::{Target, input, select};
 use super::parts::{fact, fold, joined};
 use super::{lost, storage};
 use crate::app::App;
+use crate::names::Names;
 use crate::order;
 use crate::place::link;
 use crate::view::View;
@@ -29,11 +30,11 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
         (update(&status))
         section.card #whole-app {
             @if is_whole { p { (view.words(&status.survival())) } }
-            @if let Some(notice) = status.sleep_notice() { p #sleep { (notice) } }
+            @if let Some(notice) = status.sleep_notice() { p #sleep { (view.words(&notice)) } }
             @if status.titled_volumes().next().is_some() { dl.facts { @for (title, volume) in status.titled_volumes() { (fact(&view.words(&title), &place(view, volume))) } } }
-            @for gap in status.backup_gaps(&|time| format!("on {}", view.time(time))) { p { (gap) } }
+            @for gap in status.backup_gaps(&|time| format!("on {}", view.time(time))) { p { (view.words(&gap)) } }
             @if status.titled_volumes().any(|(_, volume)| volume.last_backup.is_some()) { (proof(view, &status)) }
-            @for warning in status.backup_warnings(view.now) { p.note { (warning) } }
+            @for warning in status.backup_warnings(view.now) { p.note { (view.words(&warning)) } }
             @if view.is_admin() && !is_whole { (giving_up(view, &status, "continue-app")) }
             @if status.app.unfinished_restore.is_none() {
                 @if view.may_deploy() { (run_buttons(target, &status)) }
@@ -44,7 +45,7 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
             @if view.may_deploy() && is_whole && !status.services.is_empty() { (super::sleep::switch(target, &status)) }
             @if view.is_admin() && is_whole {
                 @if !status.volumes.is_empty() || status.app.board.is_some() { (moving(view, app.name, "move-app", None)) }
-                @if !status.risks.is_empty() && status.containers.is_empty() { (protection(target, &status)) }
+                @if !status.risks.is_empty() && status.containers.is_empty() { (protection(view, target, &status)) }
             }
         }
         (super::entrances::card(view, &status))
@@ -72,8 +73,11 @@ pub(super) fn repeat_restore(view: &View<'_>, app: &str, id: &str) -> Markup {
 
 fn proof(view: &View<'_>, status: &AppStatus) -> Markup {
     let buttons = [("run", "Back up now"), ("rehearse", "Rehearse a restore")];
+    let summary = management::Rehearsals::summary(status.app.rehearsals.as_ref(), &|time| {
+        format!("on {}", view.time(time))
+    });
     html! {
-        p #proof { (management::Rehearsals::summary(status.app.rehearsals.as_ref(), &|time| format!("on {}", view.time(time)))) }
+        p #proof { (view.words(&summary)) }
         @if view.is_admin() { (Target(super::backups::TO, &[("volume", &status.app.name)]).buttons("prove", &buttons)) }
     }
 }
@@ -155,7 +159,7 @@ pub(super) fn moving(view: &View<'_>, app: &str, id: &str, full: Option<&str>) -
     )
 }
 
-fn protection(target: Target<'_>, status: &AppStatus) -> Markup {
+fn protection(view: &View<'_>, target: Target<'_>, status: &AppStatus) -> Markup {
     let local = status
         .volumes
         .iter()
@@ -163,7 +167,7 @@ fn protection(target: Target<'_>, status: &AppStatus) -> Markup {
     let fields = html! {
         p { "A second board keeps a copy of every write, and the app is no longer bound to one board. It stops for a moment for each volume." }
         @for volume in local {
-            (input(&format!("Size of {} in GB", volume.name), &format!("size:{}", volume.name)).kind("number").example("1.5 times its files, at least 1"))
+            (input(&format!("Size of {} in GB", view.words(&volume.name)), &format!("size:{}", volume.name)).kind("number").example("1.5 times its files, at least 1"))
         }
     };
     fold(
@@ -218,12 +222,12 @@ pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup 
 }
 
 /// The question before an app continues without its newest backups.
-pub(crate) fn passed_over_question(newer: &[AppSnapshot]) -> Markup {
+pub(crate) fn passed_over_question(names: &Names, newer: &[AppSnapshot]) -> Markup {
     html! {
         div.fields data-plan {
             p.note { "Newer backups are incomplete, so the app can't continue from them. They are kept, and you can get their files under Backups." }
             @for one in passed_over::newest(newer) {
-                p { (one.volume) " has a backup of " (one.time.strftime("%Y-%m-%d %H:%M UTC").to_string()) "." }
+                p { (names.words(&one.volume)) " has a backup of " (one.time.strftime("%Y-%m-%d %H:%M UTC").to_string()) "." }
             }
             button.danger name="act" value="continue-anyway" { "Continue from the complete backup" }
         }
