@@ -202,6 +202,13 @@ impl Shop {
         }
     }
 
+    fn settings(&self, role: AccessRole, specs: Vec<ServiceSpec>) -> Deployment {
+        Deployment {
+            version: Default::default(),
+            ..self.deployment(role, specs)
+        }
+    }
+
     fn rollback(&self, number: u32, spec: ServiceSpec) -> Deployment {
         Deployment {
             based_on: Some(number),
@@ -223,6 +230,8 @@ enum WayIn {
     Reinstallation,
     /// Also `docker stack deploy`, and the page's switches.
     ServiceUpdate,
+    /// The page's Save for several services.
+    Settings,
     ServiceRollback,
     RemovalAndCreation,
 }
@@ -232,7 +241,7 @@ fn reviews(way: WayIn, role: AccessRole, wanted: ServiceSpec) -> Vec<DeploymentR
     let mut shop = Shop::new();
     if matches!(
         way,
-        WayIn::ServiceUpdate | WayIn::ServiceRollback | WayIn::RemovalAndCreation
+        WayIn::ServiceUpdate | WayIn::Settings | WayIn::ServiceRollback | WayIn::RemovalAndCreation
     ) {
         shop.submit(Request::Secret("new".to_owned(), Edit::Create(secret("new"))))
             .unwrap();
@@ -240,6 +249,7 @@ fn reviews(way: WayIn, role: AccessRole, wanted: ServiceSpec) -> Vec<DeploymentR
     let mut all = Vec::new();
     let request = match way {
         WayIn::ServiceUpdate => shop.update(role, wanted, SpecSource::Given),
+        WayIn::Settings => deploy(shop.settings(role, vec![wanted, service("web", "")])),
         WayIn::ServiceRollback => {
             let current = Service {
                 previous_spec: Some(wanted),
@@ -292,23 +302,24 @@ fn every_way_in_meets_every_kind_of_consequence() {
         EarlierClient,
         Reinstallation,
         ServiceUpdate,
+        Settings,
         ServiceRollback,
         RemovalAndCreation,
     ];
     for (kind, change, expected) in [
-        (OtherData, "mount=empty:/db", "QQ QQ QQ QQ QQ QQ QQ"),
-        (AbandonedData, "app=blog", "QQ QQ QQ QQ QQ QQ QQ"),
-        (SecondWriter, "replicas=2", "QQ QQ QQ QQ QQ QQ QQ"),
-        (SecondWriter, "rollback=start-first", "CC CC CC CC CC CC CC"),
-        (NewImage, "release=2", "CC CC CC CC CC CC CC"),
-        (NewSecret, "secret=new", "CC CC CC CC CC CC CC"),
-        (Exposure, "bramble.reach=internet", "CR QR CR CR CR CR CR"),
-        (SignInBypass, "port=81", "CC CC CC CC CC CC CC"),
-        (BoardAccess, "bramble.pid=host", "CR QR CR CR CR CR CR"),
+        (OtherData, "mount=empty:/db", "QQ QQ QQ QQ QQ QQ QQ QQ"),
+        (AbandonedData, "app=blog", "QQ QQ QQ QQ QQ QQ QQ QQ"),
+        (SecondWriter, "replicas=2", "QQ QQ QQ QQ QQ QQ QQ QQ"),
+        (SecondWriter, "rollback=start-first", "CC CC CC CC CC CC CC CC"),
+        (NewImage, "release=2", "CC CC CC CC CC CC CC CC"),
+        (NewSecret, "secret=new", "CC CC CC CC CC CC CC CC"),
+        (Exposure, "bramble.reach=internet", "CR QR CR CR CR CR CR CR"),
+        (SignInBypass, "port=81", "CC CC CC CC CC CC CC CC"),
+        (BoardAccess, "bramble.pid=host", "CR QR CR CR CR CR CR CR"),
         (
             SecretAccess,
             "secret=bramble-backup-second",
-            "CR QR CR CR CR CR CR",
+            "CR QR CR CR CR CR CR CR",
         ),
     ] {
         let cells = ways.map(|way| {
@@ -425,6 +436,20 @@ fn a_new_image_runs_as_an_update_unless_docker_has_no_backups() {
             "{has_backups} {wanted:?}"
         );
     }
+}
+
+#[test]
+fn settings_with_new_images_are_one_update_and_cannot_waive_the_backup() {
+    let mut shop = Shop::new();
+    shop.add_secret("bramble-backup");
+    let request = deploy(Deployment {
+        skips_backup: true,
+        ..shop.settings(Admin, vec![db("release=2"), service("web", "release=2")])
+    });
+    let by_docker = shop.consequences(shop.update(Admin, db("release=2"), SpecSource::Given));
+    assert_eq!(shop.consequences(request.clone())[0], by_docker[0]);
+    shop.submit(request).unwrap();
+    assert_eq!((shop.0.operations().count(), shop.0.configs().count()), (1, 1));
 }
 
 #[test]

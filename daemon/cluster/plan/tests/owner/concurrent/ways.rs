@@ -18,7 +18,7 @@ use state::View;
 type Way = (&'static str, fn(&mut User));
 
 /// Each seed takes each way once, in its own order.
-const WAYS: [Way; 11] = [
+const WAYS: [Way; 12] = [
     ("deploy", User::deploy_edit),
     ("rename or add a service", User::rearrange),
     ("roll a version back", User::roll_version_back),
@@ -27,6 +27,7 @@ const WAYS: [Way; 11] = [
     ("docker service rollback", User::roll_service_back),
     ("docker stack deploy", User::deploy_stack),
     ("a switch of the page", User::switch),
+    ("the settings of two services", User::save_settings),
     ("app update", User::update_app),
     ("automatic update", User::update_automatically),
     ("a commit in Git", User::push_commit),
@@ -231,6 +232,30 @@ impl User {
             }
             println!("  {label}: {:?}", new.labels.get(label));
         });
+    }
+
+    /// A deployment without a version.
+    fn save_settings(&mut self) {
+        let mut services = Vec::new();
+        for (name, repository) in [("shop_db", "db"), ("shop_web", "web")] {
+            let Some(old) = self.owner.home.member(name) else {
+                return;
+            };
+            let (seen, mut new) = (revision(old), old.spec.clone());
+            let word = image(repository, self.publish(repository));
+            spec::write(&mut new, &[word.as_str()]);
+            if repository == "web" && self.chance(0.4) {
+                new.labels.insert(REACH.to_owned(), "internet".to_owned());
+            }
+            services.push((Some(seen), new));
+        }
+        let deployment = Deployment {
+            services,
+            origin: self.origin(),
+            agreed: Some(Vec::new()),
+            ..Deployment::default()
+        };
+        self.send(Request::Deploy(Box::new(deployment)));
     }
 
     fn update_app(&mut self) {
