@@ -174,7 +174,7 @@ fn the_page_follows_a_repository(site: &Site<'_>) -> Result<()> {
     ensure!(is_automatic()? == Some(false));
     page::go(browser, "/apps/stall/settings")?;
     browser.click("#git-settings [name=automatic]")?;
-    browser.click("#git-settings button")?;
+    browser.click("[value=save-settings]")?;
     browser.sees("are saved")?;
     ensure!(is_automatic()? == Some(true));
     browser.click("#unfollow summary")?;

@@ -1,4 +1,4 @@
-//! Saves an app's settings: all edits in one reviewed transaction, or none.
+//! Saves an app's settings: all edits of its services in one reviewed transaction, or none.
 
 use super::Context;
 use super::service::{SpecChange, TRIES};
@@ -31,12 +31,12 @@ struct Step<'a> {
 pub(super) async fn save(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;
     let (app, edits) = (form.required("name")?, Edit::all(form));
-    if edits.is_empty() {
+    if edits.is_empty() && !has_git_edits(form) {
         return Ok("Nothing was changed.".into());
     }
     let mut retries = 1..TRIES;
     loop {
-        match Box::pin(try_to_save(&context.engine, app, &edits, form.agreed())).await {
+        match Box::pin(try_to_save(context, app, &edits, form)).await {
             // A service has changed since it was read.
             Err(error)
                 if (error.is(Reason::OutOfSequence) || error.status() == 409) && retries.next().is_some() => {
@@ -46,12 +46,21 @@ pub(super) async fn save(context: &Context, form: &Fields) -> Result<Reply, Refu
     }
 }
 
-async fn try_to_save(
-    engine: &ApiClient,
-    app: &str,
-    edits: &[Edit],
-    agreed: Option<&str>,
-) -> Result<Reply, Error> {
+fn has_git_edits(form: &Fields) -> bool {
+    form.has("was:automatic") || form.has("was:token")
+}
+
+/// The Git settings are a request of their own. The leader can't review that request, so it comes before the services' reviewed change.
+async fn save_git(context: &Context, app: &str, form: &Fields) -> Result<(), Error> {
+    if has_git_edits(form) {
+        context.require(AccessRole::Admin)?;
+        Box::pin(super::git::save(context, app, form)).await?;
+    }
+    Ok(())
+}
+
+async fn try_to_save(context: &Context, app: &str, edits: &[Edit], form: &Fields) -> Result<Reply, Error> {
+    let (engine, agreed) = (&context.engine, form.agreed());
     let mut services: Vec<Service> = engine.get("/services").await?;
     services.retain(|service| service.app() == app);
     let (mut steps, mut wrong) = (Vec::new(), Vec::new());
@@ -76,15 +85,14 @@ async fn try_to_save(
     // After a lost reply, a second update would replace the spec that "Undo the last change" goes back to.
     steps.retain(|step| step.edit.setting.value(&step.service.spec) != step.edit.typed);
     if steps.is_empty() {
+        save_git(context, app, form).await?;
         return Ok("The settings are saved.".into());
     }
     let reviewed = Box::pin(review(engine, &steps)).await?;
     if let Some(refusal) = reviewed.refusal {
         let field = Box::pin(refused_field(engine, &steps, &refusal)).await;
-        return Ok(Reply::Shown(mistakes(&[(
-            field.unwrap_or_default(),
-            readable(refusal.text, None),
-        )])));
+        let text = context.page.observer.names().words(&readable(refusal.text, None));
+        return Ok(Reply::Shown(mistakes(&[(field.unwrap_or_default(), text)])));
     }
     let mut consequences = reviewed.consequences.unwrap_or_default();
     if let Some(question) = consent::question_with(conflicts(&steps), &consequences, agreed) {
@@ -94,6 +102,7 @@ async fn try_to_save(
         agreed: Some(consequences.iter().map(Consequence::key).collect()),
         ..deployment_of(&steps)?
     };
+    save_git(context, app, form).await?;
     Box::pin(commit(engine, &deployment)).await?;
     // A browser has shown the risks in its question.
     consequences.retain(|one| agreed.is_none() || one.verdict == Verdict::Update);

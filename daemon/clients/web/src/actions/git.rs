@@ -23,7 +23,7 @@ const FIELDS: [(&str, &str); 6] = [
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Admin)?;
     match form.act() {
-        "save" => save(context, form).await,
+        "save" => Ok(save(context, form.required("name")?, form).await?),
         "unfollow" => {
             let name = form.required("name")?;
             context.engine.call(api::unfollow_git(name)).await?;
@@ -87,8 +87,7 @@ async fn follow(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     ))
 }
 
-async fn save(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
-    let name = form.required("name")?;
+pub(super) async fn save(context: &Context, name: &str, form: &Fields) -> Result<Reply, Error> {
     let followed = apps::status(&context.engine, name)
         .await?
         .and_then(|status| status.app.git);

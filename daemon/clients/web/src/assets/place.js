@@ -45,7 +45,7 @@ export function show(markup, at) {
     const next = one(fresh, "main", HTMLElement);
     const isLost = (/** @type {Element} */ form) => !next.querySelector(`#${CSS.escape(form.getAttribute("id") ?? "")}`);
     // A moment without a leader must not cost typed text.
-    if (next.querySelector("[data-missing]") && all(page, "form[data-edited]").some(isLost)) next.dataset.own = "";
+    if (next.querySelector("[data-missing]") && all(page, "form[data-edited], .setting:has([data-edited])").some(isLost)) next.dataset.own = "";
     const [text, newer] = [page.querySelector("#text:not([data-edited])"), next.querySelector("#text")];
     // An editor follows its file until somebody types.
     if (text?.getAttribute("data-version") !== newer?.getAttribute("data-version")) text?.remove();

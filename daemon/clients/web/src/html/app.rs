@@ -118,8 +118,8 @@ fn settings(view: &View<'_>, app: &App<'_>) -> Markup {
                 }
             }
         }
-        (super::app_settings::form(view, app))
-        @if let Some(followed) = followed { (super::git::settings(view, app.name, followed)) }
+        (super::app_settings::form(view, app, followed))
+        @if followed.is_some() && view.is_admin() { (super::git::unfollow(app.name)) }
         @if view.is_admin() { p { a href="#/settings/household" { "Choose the apps of the household's page" } } }
         @for one in &app.members { (member::changes(view, app, one)) }
         @if app.is_stack() || app.members.len() > 1 {

@@ -6,6 +6,7 @@ use crate::app::{App, Object};
 use crate::app_settings::{Setting, variables};
 use crate::port_notes::reach_label;
 use crate::view::View;
+use management::GitLink;
 use maud::{Markup, Render as _, html};
 use model::{Service, ServiceSpec};
 
@@ -21,7 +22,7 @@ const UPDATES: [(&str, &str); 3] = [
 ];
 
 /// Empty for an app that has only containers.
-pub(super) fn form(view: &View<'_>, app: &App<'_>) -> Markup {
+pub(super) fn form(view: &View<'_>, app: &App<'_>, followed: Option<&GitLink>) -> Markup {
     let services = app.members.iter().filter_map(|member| match member.object {
         Object::Service(service) => Some(service),
         Object::Container(_) => None,
@@ -35,6 +36,7 @@ pub(super) fn form(view: &View<'_>, app: &App<'_>) -> Markup {
         .sort_by_key(|one| !one.spec.labels.contains_key(spec::ROUTE_LABEL) && one.spec.ports().is_empty());
     let content = html! {
         @for service in services { (card(view, service)) }
+        @if let Some(followed) = followed { (super::git::settings(view, followed)) }
         div #settings-result data-result data-own {}
         div #save-bar {
             p #unsaved role="status" data-own {}

@@ -3,7 +3,7 @@
 use super::add::ABOVE;
 use super::file;
 use super::forms::{Target, check_box, input};
-use super::parts::{fold, head, section};
+use super::parts::{fold, head};
 use crate::actions::compose::{KEEP, VARIABLE, keeps_volumes, starts};
 use crate::form::Fields;
 use crate::view::View;
@@ -65,19 +65,22 @@ pub(crate) fn checked(check: &Check, current: Option<&Source>, warnings: &[Strin
     }
 }
 
-pub(super) fn settings(view: &View<'_>, app: &str, followed: &GitLink) -> Markup {
-    let fields = html! {
-        (automatic(followed.settings.is_automatic))
-        (input("New token", "token").kind("password").hint("Leave it empty to keep the token."))
-    };
-    let means = "The app keeps running with its present file. The cluster forgets the repository's token.";
-    let content = html! {
-        p { "Follows " (followed.settings.repository.to_string()) }
-        p.quiet { "State: " (followed.summary()) }
-        @if view.is_admin() {
-            (Target(TO, &[("name", app)]).fields("git-settings", fields, ("save", "Save")))
-            (Target(TO, &[("name", app)]).confirm("unfollow", means, ("unfollow", "Stop following")))
+/// The repository's part of the app's form.
+pub(super) fn settings(view: &View<'_>, followed: &GitLink) -> Markup {
+    html! {
+        section.card #git-settings {
+            h2 { "Git repository" }
+            p { "Follows " (followed.settings.repository.to_string()) }
+            p.quiet { "State: " (followed.summary()) }
+            @if view.is_admin() {
+                div.setting #field-automatic { (automatic(followed.settings.is_automatic)) }
+                div.setting #field-token { (input("New token", "token").kind("password").hint("Leave it empty to keep the token.")) }
+            }
         }
-    };
-    section("repository", "Git repository", content)
+    }
+}
+
+pub(super) fn unfollow(app: &str) -> Markup {
+    let means = "The app keeps running with its present file. The cluster forgets the repository's token.";
+    Target(TO, &[("name", app)]).confirm("unfollow", means, ("unfollow", "Stop following the repository"))
 }
