@@ -288,7 +288,9 @@ async fn act(State(page): State<Arc<Page>>, request: Request) -> Result<Reply, R
         context.page.observer.note_change();
         done
     });
-    Ok(match (done.await.map_err(Error::internal)??, names) {
+    let done = done.await.map_err(Error::internal)?;
+    let reply = done.map_err(|refusal| refusal.in_words(names.as_ref()))?;
+    Ok(match (reply, names) {
         (Reply::Said(message), Some(names)) => Reply::Said(names.words(&message)),
         (Reply::Question(risks, token), Some(names)) => {
             let risks: Vec<String> = risks.lines().map(|risk| names.words(risk)).collect();

@@ -98,19 +98,21 @@ fn of_all_boards(view: &View<'_>) -> Markup {
     const OFF: &str =
         "All apps stop, and the boards switch off together. They start again when you reconnect their power.";
     let target = Target("/act/boards", &[]);
-    let set = view
-        .get::<model::Cluster>(Query::api("/swarm"))
-        .ok()
-        .and_then(|cluster| TIME_ZONE.get(&cluster.spec));
-    let set = set.map(|zone| zone.to_string());
+    html! {
+        (time_zone(view, target).unwrap_or_else(|note| note))
+        (target.confirm("shut-down", OFF, ("shut-down", "Shut down all boards")))
+    }
+}
+
+fn time_zone(view: &View<'_>, target: Target<'_>) -> Result<Markup, Markup> {
+    let cluster: model::Cluster = view.get(Query::api("/swarm"))?;
+    let set = TIME_ZONE.get(&cluster.spec).map(|zone| zone.to_string());
     let zone = input("Time zone", "zone")
         .value(set.as_deref().unwrap_or(view.zone))
         .hint("Leave it empty for the zone on each board's card.");
     let summary = format!("Time zone: {} …", set.as_deref().unwrap_or("as on the cards"));
-    html! {
-        (fold("time-zone", &summary, target.line("time-zone-form", &zone, ("time-zone", "Save"))))
-        (target.confirm("shut-down", OFF, ("shut-down", "Shut down all boards")))
-    }
+    let form = target.line("time-zone-form", &zone, ("time-zone", "Save"));
+    Ok(fold("time-zone", &summary, form))
 }
 
 fn gauges(gauges: &[Gauge]) -> Markup {
