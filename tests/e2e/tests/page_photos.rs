@@ -98,11 +98,11 @@ fn deleting_compares_with_the_backup(lab: &Lab, browser: &mut Browser, volume: &
     browser.click("#selection [value=remove]")?;
     browser.sees("lacks 2 of these 1202 files as they are now: edited, new.")?;
     audit(browser, "photos-delete")?;
-    fs::write(volume.join("old/late"), "")?;
+    fs::write(volume.join("old/day/late"), "")?;
     browser.click("[value=remove-agreed]")?;
     browser.sees("Nothing was deleted")?;
     browser.click("[value=remove-agreed]")?;
-    browser.sees("Deleted 4 items")?;
+    browser.sees("Deleted 3 items")?;
     let left = inside(lab, volume, "ls old")?;
     ensure!(left.trim() == "kept", "{left}");
     Ok(())
@@ -129,6 +129,15 @@ fn a_folder_is_downloaded_and_unpacked(lab: &Lab, browser: &mut Browser, volume:
         browser.sees("Küste #1 & 5%")?;
         inside(lab, volume, &format!("diff -r trip {folder}"))?;
     }
+    fs::write(volume.join("tarred/day/1"), "edited")?;
+    go(browser, "tarred.tar.gz")?;
+    browser.click("#unpack button")?;
+    browser.sees("Left out")?;
+    ensure!(
+        fs::read(volume.join("tarred/day/1"))? == b"edited",
+        "unpacking has replaced a file"
+    );
+    go(browser, "tarred")?;
     browser.click("#permissions summary")?;
     browser.fill("[name=mode]", "999")?;
     browser.click("[value=set-permissions]")?;

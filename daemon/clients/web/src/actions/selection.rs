@@ -45,16 +45,32 @@ fn fingerprint(entries: &Entries) -> String {
     hasher.finish().to_string()
 }
 
+/// Ties an answer to every file below those names, as the verdict on the backups is about these versions.
+fn deep_fingerprint(tree: &Entries) -> String {
+    let mut hasher = DefaultHasher::new();
+    for (path, facts) in tree {
+        (path, facts.size, facts.modified).hash(&mut hasher);
+    }
+    hasher.finish().to_string()
+}
+
 /// Asks, and deletes once the user has agreed.
 pub(super) async fn remove(context: &Context, selection: Selection, form: &Fields) -> Result<Reply, Error> {
     let engine = &context.engine;
     let entries = selection.entries(engine).await?;
-    let (token, is_agreed) = (fingerprint(&entries), form.act() == deletion::AGREED);
-    if !is_agreed || form.text(deletion::TOKEN) != token {
-        let coverage = match selection.tree(engine).await {
+    let tree = selection.tree(engine).await;
+    let (shallow, deep) = (fingerprint(&entries), tree.as_ref().ok().map(deep_fingerprint));
+    let (answer, is_agreed) = (form.text(deletion::TOKEN), form.act() == deletion::AGREED);
+    if !is_agreed || (answer != shallow && Some(answer) != deep.as_deref()) {
+        let coverage = match tree {
             Ok(tree) => Ok(Coverage::of(engine, &selection, tree).await),
             Err(error) => Err(error),
         };
+        // A file that keeps changing can be deleted after a second question, which has warned of the loss.
+        let is_saved = coverage
+            .as_ref()
+            .is_ok_and(|coverage| coverage.unsaved.is_empty());
+        let token = deep.filter(|_| !is_agreed || is_saved).unwrap_or(shallow);
         return Ok(Reply::Shown(deletion::question(
             &entries, &coverage, &token, is_agreed,
         )));

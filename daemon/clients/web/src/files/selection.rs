@@ -13,6 +13,8 @@ use workflows::files::Place;
 const MAX_ENTRIES: usize = 50_000;
 /// The most bytes of their paths.
 const MAX_PATH_BYTES: usize = 6 << 20;
+/// The most pages of one folder, since a faulty board might never end its listing.
+const MAX_PAGES: usize = 10_000;
 
 /// The part of a `FileEntry` that is kept for each path.
 #[derive(Clone, Copy, Debug)]
@@ -112,7 +114,7 @@ impl Selection {
         let (path, is_top) = (file_path(&self.folder, prefix), prefix.is_empty());
         let search = is_top.then_some(self.search.as_str());
         let mut after: Option<String> = None;
-        loop {
+        for _ in 0..MAX_PAGES {
             let call = api::list_files(node, volume, &path, after.as_deref(), search, true);
             let listing = Box::pin(engine.call(call)).await?;
             for entry in listing.entries {
@@ -130,5 +132,8 @@ impl Selection {
                 return Ok(());
             }
         }
+        Err(Error::TooLarge(format!(
+            "{path} has too many entries. Use the command bramble files."
+        )))
     }
 }

@@ -7,6 +7,8 @@ use axum::http::{StatusCode, Uri};
 use client::ApiClient;
 use model::{AccessRole, Protocol};
 use serde_json::json;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
 use workflows::files::Place;
 
 /// A volume whose top folder has two pages. A file's content is its path.
@@ -65,6 +67,26 @@ async fn an_archive_is_whole_or_its_download_fails() {
     );
     assert!(String::from_utf8_lossy(&bytes).contains("/day/b"));
     assert!(download("all=on").await.is_err());
+}
+
+#[tokio::test]
+async fn a_file_that_is_rewritten_or_cut_short_fails_its_archive() {
+    const SIZE: usize = 1 << 20;
+    for (sent, later_year, is_whole) in [(SIZE, 2020, true), (SIZE, 2021, false), (SIZE / 2, 2020, false)] {
+        let year = Arc::new(AtomicU16::new(2020));
+        let api = Router::new().fallback(move |uri: Uri| {
+            if uri.path().ends_with("/content") {
+                year.store(later_year, Ordering::Relaxed);
+                return std::future::ready("x".repeat(sent));
+            }
+            let time = format!("{}-01-01T00:00:00Z", year.load(Ordering::Relaxed));
+            let entry = json!({ "Name": "db", "Kind": "file", "Size": SIZE, "Modified": time });
+            std::future::ready(json!({ "Entry": entry, "Entries": [entry] }).to_string())
+        });
+        let engine = ApiClient::in_process(api, AccessRole::Admin, "a test");
+        let archive = to_bytes(zip::body(engine, selection("all=on")), 2 * SIZE).await;
+        assert_eq!(archive.is_ok(), is_whole, "{sent} {later_year}");
+    }
 }
 
 #[test]

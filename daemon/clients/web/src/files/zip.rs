@@ -8,7 +8,7 @@ use client::ApiClient;
 use futures::StreamExt as _;
 use management::api;
 use model::errdefs::Error;
-use model::{FileKind, file_name_bytes, file_path};
+use model::{FileKind, Timestamp, file_name_bytes, file_path};
 use parking_lot::Mutex;
 use rawzip::time::UtcDateTime;
 use rawzip::{DataDescriptorOutput, ZipArchiveWriter};
@@ -16,9 +16,12 @@ use std::io::{self, Write};
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
+use workflows::files::Place;
 
 /// A browser stops reading while it asks where to save the file.
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
+/// A board reads a file of this size at once. The pieces of a larger file could be of different versions, under a valid checksum.
+const SINGLE_READ: u64 = 512 << 10;
 /// The modes of entries. Without modes, `unzip` takes names for those of MS-DOS.
 const FILE_MODE: u32 = 0o100_644;
 const FOLDER_MODE: u32 = 0o040_755;
@@ -83,13 +86,12 @@ async fn write(engine: &ApiClient, selection: &Selection, outbox: &Outbox) -> Re
             let folder = archive.new_dir(format!("{name}/")).unix_permissions(FOLDER_MODE);
             folder.last_modified(time).create().map_err(Error::internal)?;
         } else if facts.kind == FileKind::File {
-            let call = api::read_file(
-                &place.node,
-                &place.volume,
-                &file_path(&selection.folder, &path),
-                None,
-                None,
-            );
+            let path = file_path(&selection.folder, &path);
+            let before = match facts.size > SINGLE_READ {
+                true => Some(size_and_time(engine, place, &path).await?),
+                false => None,
+            };
+            let call = api::read_file(&place.node, &place.volume, &path, None, None);
             let mut pieces = engine.answer(call).await?.into_body().into_data_stream();
             let file = archive.new_file(name).unix_permissions(FILE_MODE);
             let (mut file, _) = file.last_modified(time).start().map_err(Error::internal)?;
@@ -102,12 +104,23 @@ async fn write(engine: &ApiClient, selection: &Selection, outbox: &Outbox) -> Re
                 file.write_all(&piece)?;
                 outbox.send().await?;
             }
+            if let Some(before) = before
+                && (size != before.0 || size_and_time(engine, place, &path).await? != before)
+            {
+                return Err(Error::Conflict(format!("{path} changed during its download")));
+            }
             file.finish(DataDescriptorOutput::new(checksum.finalize(), size))
                 .map_err(Error::internal)?;
         }
     }
     archive.finish().map_err(Error::internal)?;
     outbox.send().await
+}
+
+async fn size_and_time(engine: &ApiClient, place: &Place, path: &str) -> Result<(u64, Timestamp), Error> {
+    let call = api::list_files(&place.node, &place.volume, path, None, None, true);
+    let entry = Box::pin(engine.call(call)).await?.entry;
+    Ok((entry.size, entry.modified))
 }
 
 /// A path with `%XX` for each character that Windows forbids, and for each byte that is not UTF-8.

@@ -31,7 +31,7 @@ pub(crate) fn question(
 ) -> Markup {
     html! {
         div data-plan {
-            @if is_repeated { p.note { "Nothing was deleted, because the folder has changed since the question." } }
+            @if is_repeated { p.note { "Nothing was deleted, because files have changed since the question." } }
             p {
                 b { "Delete " (subject(entries)) "?" }
                 @if let Ok(coverage) = coverage { " " (count(coverage.files, "file")) ", " (size(coverage.bytes)) "." }
