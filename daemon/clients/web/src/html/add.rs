@@ -111,6 +111,12 @@ fn details(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
 fn questions(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
     let installed = |name: &str| apps.iter().find(|app| app.name == name);
     let versions = view.get::<Vec<Version>>(Query::Versions(ready.name.clone()));
+    // The form is never redrawn, so it waits for the disks, which decide the proposed board.
+    let disks = Query::Api(management::api::disks().uri);
+    let asks_for_board = ready.fields.iter().any(|field| matches!(field.kind, Kind::Board));
+    if asks_for_board && (view.ask)(disks.clone()).is_none() {
+        return crate::pending::note(&disks, None);
+    }
     // On another board, it would begin with empty volumes.
     let home = installed(&ready.name).and_then(|app| app.home());
     html! {
