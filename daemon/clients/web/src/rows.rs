@@ -182,7 +182,16 @@ pub(crate) fn start_wait<'a>(state: &ClusterState, task: &'a Task, now: Timestam
                 && !one.is_warning()
                 && one.subject.id == task.service_id.as_str()
         });
-    StartWait::of(task, &task.status, now).or(awaits_volume.then_some(StartWait::Volume))
+    // The leader also knows whether the awaited service is stopped.
+    let is_failing = || {
+        state
+            .conditions
+            .iter()
+            .any(|one| one.kind == ConditionKind::TasksFailing && one.subject.id == task.service_id.as_str())
+    };
+    StartWait::of(task, &task.status, now)
+        .filter(|wait| !(matches!(wait, StartWait::Service(_)) && is_failing()))
+        .or(awaits_volume.then_some(StartWait::Volume))
 }
 
 /// True of a task that is on its way, and has nothing to report.

@@ -149,7 +149,8 @@ fn replica<'a>(cluster: &ClusterView, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
     // During a backoff the newest task's error only says when the next try is.
     let backs_off = newest.origin.not_before.is_some_and(|until| until > cluster.now);
     let is_current = has_failed(status) || (newest.is_wanted() && !status.state.is_final() && !backs_off);
-    let wait = StartWait::of(newest, status, cluster.now);
+    let wait =
+        StartWait::of(newest, status, cluster.now).filter(|wait| !is_for_stopped_service(cluster, *wait));
     let own = Some(status).filter(|_| is_current && wait.is_none()).into_iter();
     let mut errors = own
         .chain(failed.iter().copied())
@@ -161,6 +162,20 @@ fn replica<'a>(cluster: &ClusterView, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
         },
         None => wait.map_or(Replica::Changing, |wait| Replica::Waiting(wait, newest.made_at())),
     }
+}
+
+/// Such a wait never ends by itself, and the stopped service has no condition of its own.
+fn is_for_stopped_service(cluster: &ClusterView, wait: StartWait<'_>) -> bool {
+    let StartWait::Service(name) = wait else {
+        return false;
+    };
+    cluster.view.service_named(name).is_some_and(|awaited| {
+        awaited.spec.replicas() == Some(0)
+            || cluster
+                .view
+                .app(awaited.app())
+                .is_some_and(|app| app.spec.is_stopped)
+    })
 }
 
 fn takes_routes(cluster: &ClusterView, service: &Service) -> Option<Condition> {

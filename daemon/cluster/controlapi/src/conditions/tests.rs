@@ -226,7 +226,7 @@ fn a_download_is_no_failure_until_it_stalls() {
 }
 
 #[test]
-fn the_wait_for_a_database_is_a_hint_until_it_stalls() {
+fn the_wait_for_a_database_is_a_hint_until_it_stalls_or_the_database_is_stopped() {
     let mut cluster = Cluster::new();
     cluster.service(replicas(1), json!({}));
     cluster.task(1, 10, TaskState::Pending, |task| {
@@ -239,6 +239,9 @@ fn the_wait_for_a_database_is_a_hint_until_it_stalls() {
     );
     assert!(!cluster.at(600).iter().any(Condition::is_warning));
     assert_eq!(cluster.kinds(3600), [TasksFailing]);
+    let stopped = json!({ "ID": "s2", "Spec": { "Name": "postgres", "Mode": replicas(0) } });
+    cluster.service(replicas(0), stopped);
+    assert_eq!(cluster.kinds(20), [TasksFailing]);
 }
 
 #[test]
