@@ -4,22 +4,6 @@ use crate::boards::Level;
 use model::{BoardReport, Condition, ConditionKind, Node, NodeId, Severity, Subject, SubjectKind};
 use std::collections::BTreeMap;
 
-/// The scheduler's terms in messages, and the owner's.
-const TERMS: [(&str, &str); 5] = [
-    ("data partition", "card"),
-    ("; no new tasks", ""),
-    ("task: non-zero exit", "the program ended with an error"),
-    ("no suitable node", "no board can run it"),
-    ("it waits: ", "it waits for its data: "),
-];
-
-/// A condition's message without the scheduler's terms.
-pub(crate) fn plain(message: &str) -> String {
-    TERMS.iter().fold(message.to_owned(), |text, (term, words)| {
-        text.replace(term, words)
-    })
-}
-
 /// The colour of a condition.
 pub(crate) fn level(condition: &Condition) -> Level {
     match condition.severity {
@@ -69,14 +53,6 @@ pub(crate) fn with_reports(
 mod tests {
     use super::*;
     use serde_json::json;
-
-    #[test]
-    fn a_full_partition_is_a_full_card() {
-        assert_eq!(
-            plain(&model::DiskFault::Full.condition().message),
-            "the card is full"
-        );
-    }
 
     #[test]
     fn reports_complete_only_an_incomplete_list() {

@@ -3,7 +3,7 @@
 use super::lost::Lost;
 use super::parts::{self, with_commands};
 use super::{notes, remedies};
-use crate::conditions::{level, plain};
+use crate::conditions::level;
 use crate::place::escape;
 use crate::rows::lasting;
 use crate::view::View;
@@ -99,7 +99,7 @@ fn entry(view: &View<'_>, condition: &Condition, has_steps: bool, can_dismiss: b
         li.row.entry data-note=[key] {
             div {
                 (heading(view, condition, &title(view, condition), ""))
-                p { (with_commands(&view.words(&plain(&condition.message)))) @if condition.blocks_scheduling { " · no app can start there" } }
+                p { (with_commands(&view.words(&condition.message))) @if condition.blocks_scheduling { " · no app can start there" } }
                 @if !condition.advice.is_empty() {
                     @if has_remedy { (details(condition)) } @else { p.quiet { "What to do: " (with_commands(&view.words(&condition.advice))) } }
                 }

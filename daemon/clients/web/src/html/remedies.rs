@@ -6,10 +6,10 @@ use crate::place::link;
 use crate::view::View;
 use management::api;
 use maud::{Markup, html};
+use model::settings::backup::HELD;
 use model::{Condition, Remedy, RemedyAction as Action, Service, SubjectKind};
 
 const LOSS_DISMISSED: &str = "The backups from before the loss expire as all others do. They may have the only copy of the missing files.";
-const RELEASED: &str = "The newer backups expire as all others do. Only they have the changes since the backup that was restored.";
 
 fn service<'a>(view: &View<'a>, condition: &Condition) -> Option<&'a Service> {
     view.state
@@ -102,10 +102,11 @@ fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Reme
         }
         Action::RollBack => Target(&to("services"), &[]).buttons(id, &[("rollback", "Undo the last change")]),
         Action::InstallImage | Action::SettleUpdate => member::update(view, service(view, condition)?),
-        Action::RepeatRestore => whole_app::repeat_restore(view, target, id),
-        Action::ReleaseBackups => {
-            Target(backups::TO, &[("volume", target)]).confirm(id, RELEASED, ("release", "I don't need them"))
-        }
+        Action::RepeatRestore => match view.app_status(target) {
+            Ok(status) => whole_app::repeat_restore(view, &status?, id),
+            Err(note) => note,
+        },
+        Action::ReleaseBackups => release(view, id, target),
         Action::SettleLoss => html! {
             a.button href=(link(&["backups", "volume", subject.name.as_str(), target.as_str()])) { "See the backup" }
             (Target(backups::TO, &[("volume", subject.name.as_str())]).confirm(id, LOSS_DISMISSED, ("dismiss-loss", "Dismiss")))
@@ -113,6 +114,28 @@ fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Reme
         Action::BackUp => Target(backups::TO, &[("volume", target)]).buttons(id, &[("run", "Back up now")]),
         _ => return None,
     })
+}
+
+/// The question before the backups that a restore has passed over may expire.
+fn release(view: &View<'_>, id: &str, volume: &str) -> Markup {
+    let held = match view.secrets() {
+        Ok(secrets) => backups::settings(&secrets)
+            .and_then(|labels| HELD.get(labels))
+            .unwrap_or_default(),
+        Err(note) => return note,
+    };
+    let own = held
+        .0
+        .iter()
+        .filter(|one| one.lost.is_none() && one.backup.volume == volume);
+    let Some(newest) = own.map(|one| one.backup.time).max() else {
+        return html! {};
+    };
+    let loss = format!(
+        "The newer backups expire as all others do. Only they have the changes between the restored backup and {}.",
+        view.time(newest)
+    );
+    Target(backups::TO, &[("volume", volume)]).confirm(id, &loss, ("release", "I don't need them"))
 }
 
 /// The form has the moves that the user saw.

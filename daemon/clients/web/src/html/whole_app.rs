@@ -15,8 +15,6 @@ use model::{AppSnapshot, CARD, DiskState, Node, NodeState};
 use workflows::backup::passed_over;
 
 const TO: &str = "/act/app";
-const MIXED: &str =
-    "Some volumes may have the data of the backup, and others newer data. The app may fail on that mixture.";
 
 pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
     let status = match view.call(api::apps(Some(app.name))).map(|mut all| all.pop()) {
@@ -39,8 +37,8 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
             @if status.app.unfinished_restore.is_none() {
                 @if view.may_deploy() { (run_buttons(target, &status)) }
             } @else if view.is_admin() {
-                (repeat_restore(view, app.name, "repeat-restore"))
-                (target.confirm("start-mixed", MIXED, ("start-mixed", "Start anyway")))
+                (repeat_restore(view, &status, "repeat-restore"))
+                (target.confirm("start-mixed", &mixture(view, &status), ("start-mixed", "Start anyway")))
             }
             @if view.may_deploy() && is_whole && !status.services.is_empty() { (super::sleep::switch(target, &status)) }
             @if view.is_admin() && is_whole {
@@ -63,10 +61,32 @@ fn update(status: &AppStatus) -> Markup {
     }
 }
 
-pub(super) fn repeat_restore(view: &View<'_>, app: &str, id: &str) -> Markup {
+/// The date of the backup whose restore has ended halfway.
+fn restored_date(view: &View<'_>, status: &AppStatus) -> String {
+    let snapshots = status
+        .app
+        .unfinished_restore
+        .iter()
+        .flat_map(|restore| &restore.snapshots);
+    snapshots
+        .map(|one| one.time)
+        .min()
+        .map_or_else(|| "its backup".to_owned(), |time| view.time(time))
+}
+
+fn mixture(view: &View<'_>, status: &AppStatus) -> String {
+    format!(
+        "Some volumes may have the data of {}, and others newer data. The app may fail on that mixture.",
+        restored_date(view, status)
+    )
+}
+
+pub(super) fn repeat_restore(view: &View<'_>, status: &AppStatus, id: &str) -> Markup {
+    let app = status.app.name.as_str();
     let loss = format!(
-        "{} goes back to the backup that you chose, and loses all changes since that backup.",
-        view.title(app)
+        "All changes to {} since {} are lost.",
+        view.title(app),
+        restored_date(view, status)
     );
     Target(super::backups::TO, &[("app", app)]).confirm(id, &loss, ("repeat-restore", "Repeat the restore"))
 }

@@ -4,6 +4,14 @@
 
 use super::Names;
 
+/// The scheduler's phrases, and the owner's.
+const PHRASES: [(&str, &str); 5] = [
+    ("data partition", "card"),
+    ("; no new tasks", ""),
+    ("task: non-zero exit", "the program ended with an error"),
+    ("no suitable node", "no board can run it"),
+    ("it waits: ", "it waits for its data: "),
+];
 /// The nouns before a name that the owner's name makes needless.
 const NOUNS: [&str; 5] = ["service", "volume", "container", "network", "app"];
 /// The words after which an app's name means the app. Elsewhere, a name such as `registry` may be an ordinary word.
@@ -16,6 +24,9 @@ const ID_LENGTH: usize = 25;
 impl Names {
     /// A message or a name with the apps' titles, and without tasks and digests. Commands and paths stay as they are.
     pub fn words(&self, text: &str) -> String {
+        let text = PHRASES.iter().fold(text.to_owned(), |text, (phrase, words)| {
+            text.replace(phrase, words)
+        });
         let mut said: Vec<String> = Vec::new();
         let mut is_command = false;
         for token in text.split(' ') {
@@ -26,6 +37,15 @@ impl Names {
             if is_command || ["bramble", "docker"].contains(&word) {
                 is_command = close.is_empty();
                 said.push(token.to_owned());
+            } else if is_digest(word)
+                && let Some(noun) = said.pop_if(|last| ["image", "image,"].contains(&last.as_str()))
+            {
+                let article = if said.last().is_some_and(|last| last == "to") {
+                    "another "
+                } else {
+                    ""
+                };
+                said.push(format!("{article}{}{close}", noun.trim_end_matches(',')));
             } else if token != "task:" {
                 let before = said.last().map(|last| last.to_lowercase()).unwrap_or_default();
                 let word = match self.name(word, &before) {
@@ -81,12 +101,13 @@ fn service_of_task(word: &str) -> Option<&str> {
     (id.len() == ID_LENGTH).then_some(service)
 }
 
+fn is_digest(text: &str) -> bool {
+    let digits = text.strip_prefix("sha256:").unwrap_or(text);
+    [12, 64].contains(&digits.len()) && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
+}
+
 /// A word without the scheduler's terms and without a digest. `said`: the words before it.
 fn plain<'a>(word: &'a str, said: &[String]) -> &'a str {
-    let is_digest = |text: &str| {
-        let digits = text.strip_prefix("sha256:").unwrap_or(text);
-        [12, 64].contains(&digits.len()) && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
-    };
     let back = |count: usize| said.iter().nth_back(count).map_or("", String::as_str);
     match (word, word.split_once('@')) {
         ("tasks", _) if ["accept", "accepts", "new"].contains(&back(0)) => "apps",
@@ -143,7 +164,7 @@ mod tests {
             ("gitea_db.1.0123456789abcdefghijklmno ended", "Gitea's db ended"),
             (
                 "a task failed: task: non-zero exit (1)",
-                "a program failed: non-zero exit (1)",
+                "a program failed: the program ended with an error (1)",
             ),
             (
                 "update gitea_db to 0123456789ab: done",
@@ -157,6 +178,21 @@ mod tests {
             (
                 "\"docker service logs gitea_db\" explains gitea_db",
                 "\"docker service logs gitea_db\" explains Gitea's db",
+            ),
+        ] {
+            assert_eq!(names().words(text), expected);
+        }
+    }
+
+    #[test]
+    fn conditions_name_no_partitions_or_digests() {
+        let full = model::DiskFault::Full.condition();
+        for (text, expected) in [
+            (full.message.as_str(), "the card is full"),
+            ("a:1 has a newer image, 0123456789ab", "a:1 has a newer image"),
+            (
+                "the update to image 0123456789ab has failed",
+                "the update to another image has failed",
             ),
         ] {
             assert_eq!(names().words(text), expected);
