@@ -2,6 +2,7 @@
 
 use crate::backup::{create_with_data, key, with_volume};
 use crate::data_disks::{command, condition, disk, erase, field};
+use crate::held_backup::HeldBackup;
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::page::{self, audit, fill, follow};
 use bramble_e2e::{TIMEOUT, contains, docker, insist, script, settled, until, words_with};
@@ -273,9 +274,14 @@ impl Home<'_> {
         browser.sees("wiki is restored")?;
         page::is_done(browser)?;
         audit(browser, "backups-restored")?;
-        contains(&command(board, "backup release album").ok()?, "expires")?;
+        self.check()?;
+        let backup = HeldBackup::start(self.lab, board)?;
+        page::go(browser, "/apps")?;
+        browser.click("main details:has([value=release]) > summary")?;
+        browser.sees("between the restored backup and")?;
+        browser.click("[value=release]")?;
         condition(self.lab, board, "backup-passed-over", false)?;
-        self.check()
+        backup.finish()
     }
 
     fn check(&self) -> Result<()> {

@@ -1,6 +1,7 @@
 //! Gitea with PostgreSQL as one app: a failed migration is undone, and the protected app outlives a power cut.
 
 use crate::compose_apps::Project;
+use crate::held_backup::HeldBackup;
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{TIMEOUT, contains, docker, page};
 use lab::ready_images::ReadyImage;
@@ -157,12 +158,14 @@ fn a_failed_migration_is_undone_with_every_row_and_file() -> Result<()> {
         contains(&format!("{:?}", site.ask("user", None)), "401").map(Some)
     })?;
     let browser = &mut page::open(lab, lab.board(1))?;
+    let backup = HeldBackup::start(lab, lab.board(1))?;
     page::counting(browser, "a failed update", 2, |browser| {
         browser.click("#attention [id^=restore-] summary")?;
         page::audit(browser, "failed-update")?;
         browser.click("#attention [value=restore]")?;
         page::is_done(browser)
     })?;
+    backup.finish()?;
     page::has_no_complaints(browser)?;
     site.has(5)?;
 

@@ -49,6 +49,7 @@ mod git_apps;
 mod gitea;
 mod handover;
 mod hardware;
+mod held_backup;
 mod hiccups;
 mod history;
 mod host;

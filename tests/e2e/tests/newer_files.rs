@@ -1,6 +1,7 @@
 //! An app of a store learns of a newer file, and takes it with its owner's answers and edits.
 
 use crate::compose_apps::Project;
+use crate::held_backup::HeldBackup;
 use anyhow::{Result, ensure};
 use bramble_e2e::{TIMEOUT, bramble, contains, docker, page, script};
 use lab::Lab;
@@ -112,14 +113,17 @@ fn a_newer_file_keeps_answers_and_edits_or_shows_the_conflict() -> Result<()> {
     lab.part("a conflict on the page", || {
         publish(site, &file(4, "<b>black</b>"), "refresh")?;
         has_hint(site, true)?;
+        lab::Repository::init(lab, site.board)?;
+        let backup = HeldBackup::start(lab, site.board)?;
         let browser = &mut page::open(lab, site.board)?;
         page::go(browser, "/apps/notes")?;
         browser.sees("See the newer file")?;
-        page::go(browser, "/apps/notes/versions")?;
+        browser.click(".entry a[href='#/apps/notes/versions']")?;
         browser.click("#upgrade-form button[value=check]")?;
         browser.sees("COLOUR: <b>black</b>")?;
         crate::page_stacks::choose_edits(browser, "theirs")?;
         browser.click("#upgrade-form button[value=start]")?;
-        runs(site, "edition-4 <b>black</b>")
+        runs(site, "edition-4 <b>black</b>")?;
+        backup.finish()
     })
 }

@@ -2,6 +2,7 @@
 
 use crate::compose_apps::Project;
 use crate::data_disks::{condition, disk, erase};
+use crate::held_backup::HeldBackup;
 use crate::page_remedies::{GONE, agree};
 use anyhow::{Result, ensure};
 use bramble_e2e::browser::Browser;
@@ -113,6 +114,7 @@ fn a_full_card(lab: &Lab, browser: &mut Browser) -> Result<()> {
         board,
         "run --rm -e constraint:node==board-3 --entrypoint true large:1",
     )?;
+    let backup = HeldBackup::start(lab, lab.board(1))?;
     board.fill_card()?;
     counting(browser, "a full card", 2, |browser| {
         browser.click("#attention [id^=prune-] > summary")?;
@@ -121,7 +123,8 @@ fn a_full_card(lab: &Lab, browser: &mut Browser) -> Result<()> {
         browser.sees("Unused images are deleted")
     })?;
     condition(lab, lab.board(1), "full", false)?;
-    board.free_card()
+    board.free_card()?;
+    backup.finish()
 }
 
 /// The volume `films` fills the disk of board-2, and moves to another board.

@@ -2,7 +2,8 @@
 
 use crate::backup::with_volume;
 use crate::backup_servers::{SECRET, serve, serve_strict_s3};
-use crate::data_disks::{command, disk, erase, field};
+use crate::data_disks::{command, condition, disk, erase, field};
+use crate::held_backup::HeldBackup;
 use anyhow::{Result, ensure};
 use bramble_e2e::browser::Browser;
 use bramble_e2e::page::{self, fill, follow, inspect};
@@ -13,7 +14,7 @@ use lab::acme::{KEY, KEY_NAME, Servers, ZONE};
 use lab::data_disk::{LoopDisk, image};
 use lab::images::release_alpine;
 use lab::inboxes::{Inboxes, PASSWORD, USER};
-use lab::{Board, Lab, packages};
+use lab::{Board, Lab, Repository, packages};
 use std::fs;
 
 /// The line of `.htpasswd` for the user `ali` with the password `open s@same`, which needs escaping in a URL.
@@ -43,13 +44,17 @@ fn buttons_act_on_apps_volumes_and_disks() -> Result<()> {
     let ssd = &LoopDisk::new(image(lab, "ssd", 1024, false)?)?;
     let browser = &mut page::open(lab, manager)?;
     lab.part("a dropped file", || a_dropped_compose_file_starts(lab, browser))?;
+    Repository::init(lab, manager)?;
+    let backup = HeldBackup::start(lab, manager)?;
     lab.part("a newer image", || a_newer_image_is_installed(lab, browser))?;
+    lab.part("a failed update", || a_failed_update_is_dismissed(lab, browser))?;
     lab.part("a client certificate", || {
         a_certificate_works_until_it_is_revoked(lab, browser)
     })?;
     lab.part("two copies", || {
         the_owner_chooses_a_copy(lab, browser, manager, worker)
     })?;
+    lab.part("the backup", || backup.finish())?;
     lab.part("another cluster's disk", || a_disk_is_adopted(lab, browser, ssd))?;
     page::has_no_complaints(browser)
 }
@@ -235,7 +240,7 @@ fn a_dropped_compose_file_starts(lab: &Lab, browser: &mut Browser) -> Result<()>
 }
 
 fn a_newer_image_is_installed(lab: &Lab, browser: &mut Browser) -> Result<()> {
-    const CREATE: &str = "service create -d --name clock --stop-signal KILL --update-monitor 1s -l bramble.update.healthy_time=1s alpine:clock";
+    const CREATE: &str = "service create -d --name clock --constraint node.role==worker --stop-signal KILL --update-monitor 1s -l bramble.update.healthy_time=1s alpine:clock";
     let board = lab.board(1);
     let release = |number: u8| {
         release_alpine(
@@ -258,6 +263,15 @@ fn a_newer_image_is_installed(lab: &Lab, browser: &mut Browser) -> Result<()> {
         log.contains("release 2")
     })
     .map(drop)
+}
+
+fn a_failed_update_is_dismissed(lab: &Lab, browser: &mut Browser) -> Result<()> {
+    release_alpine(lab, "clock", &["false"])?;
+    command(lab.board(1), "app update clock").fails()?;
+    page::go(browser, "/apps")?;
+    browser.sees("the update to another image")?;
+    browser.click("#attention [value=dismiss]")?;
+    condition(lab, lab.board(1), "app-update-failed", false)
 }
 
 fn a_certificate_works_until_it_is_revoked(lab: &Lab, browser: &mut Browser) -> Result<()> {

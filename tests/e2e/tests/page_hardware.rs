@@ -1,12 +1,13 @@
 //! The web page's buttons for hardware that comes and goes: a data disk, and a manager that is lost.
 
+use crate::held_backup::HeldBackup;
 use crate::two_boards::start_pair;
 use anyhow::Result;
 use bramble_e2e::browser::Browser;
 use bramble_e2e::page::{self, audit, follow};
 use bramble_e2e::{TIMEOUT, bramble, contains, until};
 use lab::data_disk::{LoopDisk, image};
-use lab::{Board, Lab};
+use lab::{Board, Lab, Repository};
 
 #[test]
 fn an_owner_uses_a_disk_and_takes_over_on_the_page() -> Result<()> {
@@ -20,6 +21,9 @@ fn an_owner_uses_a_disk_and_takes_over_on_the_page() -> Result<()> {
     page::has_no_complaints(browser)?;
 
     lab.part("a takeover", || {
+        Repository::init(lab, standby)?;
+        // Its command loses the manager, so only the takeover is checked.
+        let _backup = HeldBackup::start(lab, standby)?;
         browser.click("[data-act=sign-out]")?;
         browser.sees("Sign in")?;
         manager.power_off()?;

@@ -1,17 +1,18 @@
 //! The remedies on the page's first place, each pressed while a backup is held in its hook. `page_bad_days` counts the clicks.
 
 use crate::compose_apps::Project;
-use crate::data_disks::{condition, disk, erase, field};
+use crate::data_disks::{command, condition, disk, erase, field};
+use crate::held_backup::HeldBackup;
 use crate::turns::spawn;
 use anyhow::{Result, ensure};
 use bramble_e2e::browser::Browser;
 use bramble_e2e::page::{self, inspect};
 use bramble_e2e::{TIMEOUT, bramble, contains, docker, notice_soon, settled};
 use lab::data_disk::{LoopDisk, image};
-use lab::{Lab, Repository};
+use lab::{Lab, Repository, Running};
 
-/// Each app with its board. The backup of `album` never ends.
-const APPS: [(&str, usize); 4] = [("album", 1), ("family", 2), ("gitea", 2), ("photos", 3)];
+/// Each app with its board.
+const APPS: [(&str, usize); 3] = [("family", 2), ("gitea", 2), ("photos", 3)];
 const APP: &str = "
 name: NAME
 services:
@@ -20,8 +21,6 @@ services:
     command: sleep 100000
     stop_signal: SIGKILL
     volumes: ['data:/data']
-    labels:
-      bramble.backup.pre: 'touch /tmp/saving; while test NAME = album; do sleep 1; done'
     deploy:
       placement: {constraints: [node.hostname == board-NUMBER]}
 volumes: {data: {}}
@@ -54,10 +53,7 @@ fn remedies_work_while_a_backup_runs() -> Result<()> {
     lab.ready()?;
     let project = &Project::new(lab, lab.board(1))?;
     deploy_and_save(project)?;
-    let mut saving = spawn(project.board, "backup album")?;
-    lab.wait_for("the backup's hook", TIMEOUT, || {
-        project.inside("album_web", "test -e /tmp/saving").map(Some)
-    })?;
+    let backup = HeldBackup::start(lab, project.board)?;
     let browser = &mut page::open(lab, project.board)?;
     let days: [(&str, Day); 9] = [
         ("lost files", lost_files_are_dismissed),
@@ -76,12 +72,127 @@ fn remedies_work_while_a_backup_runs() -> Result<()> {
             day(project, browser)
         })?;
     }
-    ensure!(
-        saving.ended()?.is_none(),
-        "the backup has ended: {}",
-        saving.said()
-    );
+    backup.finish()?;
     page::has_no_complaints(browser)
+}
+
+#[test]
+fn half_restored_apps_and_settings_are_mended_while_a_backup_runs() -> Result<()> {
+    let lab = &Lab::up("remedies-restores", 3)?;
+    let project = &Project::new(lab, lab.board(1))?;
+    deploy_and_save(project)?;
+    command(project.board, "backup photos").ok()?;
+    let backup = HeldBackup::start(lab, project.board)?;
+    let browser = &mut page::open(lab, project.board)?;
+    let gitea = BlockedRestore::start(project, "gitea", 2)?;
+    let photos = BlockedRestore::start(project, "photos", 3)?;
+    // The restores take about two minutes to give up: these parts run meanwhile.
+    lab.part("routes", || routes_lead_to_their_settings(project, browser))?;
+    lab.part("alerts", || a_silent_target_leads_to_the_alerts(project, browser))?;
+    lab.part("protection", || protection_names_what_it_lacks(browser))?;
+    lab.part("a repeated restore", || {
+        gitea.press(lab, browser, "repeat-restore")?;
+        page::is_done(browser)?;
+        has_note(project, "gitea_web", "saved")
+    })?;
+    lab.part("a start on mixed data", || {
+        photos.press(lab, browser, "start-mixed")?;
+        condition(lab, project.board, "restore-unfinished", false)
+    })?;
+    backup.finish()?;
+    page::has_no_complaints(browser)
+}
+
+/// An app's restore whose swap fails, as the volume's folder is immutable.
+struct BlockedRestore {
+    app: &'static str,
+    folder: String,
+    command: Running,
+}
+
+impl BlockedRestore {
+    fn start(project: &Project<'_>, app: &'static str, board: usize) -> Result<Self> {
+        project.inside(&format!("{app}_web"), "echo later >/data/note")?;
+        let folder = format!(
+            "{}/volumes/{app}_data",
+            project.lab.board(board).state_dir().display()
+        );
+        lab::call("chattr", &["+i", folder.as_str()])?;
+        let command = spawn(project.board, &format!("restore --app {app} --yes"))?;
+        Ok(Self { app, folder, command })
+    }
+
+    /// Waits until the app is half restored, and agrees to a question that has the backup's date.
+    fn press(mut self, lab: &Lab, browser: &mut Browser, act: &str) -> Result<()> {
+        let code = lab.wait_for("the restore to give up", TIMEOUT * 3, || self.command.ended())?;
+        ensure!(
+            code == 3,
+            "the restore is not incomplete: {}",
+            self.command.said()
+        );
+        page::go(browser, &format!("/apps/{}", self.app))?;
+        browser.click(&format!("#{act} > summary"))?;
+        browser.until(&format!(
+            r"/, \d\d:\d\d/.test(document.querySelector('#{act}').innerText)"
+        ))?;
+        // Not earlier, or the cluster's next attempt could end the restore by itself.
+        drop(self);
+        browser.click(&format!("#{act} .danger"))
+    }
+}
+
+impl Drop for BlockedRestore {
+    fn drop(&mut self) {
+        if let Err(error) = lab::call("chattr", &["-i", self.folder.as_str()]) {
+            println!("{} stays immutable: {error:#}", self.folder);
+        }
+    }
+}
+
+/// Follows a condition's link to a part of the settings.
+fn follow_remedy(browser: &mut Browser, settings: &str) -> Result<()> {
+    page::go(browser, "/apps")?;
+    browser.click(&format!(".entry a[href='#/settings/{settings}']"))?;
+    browser.shows(&format!("#page[data-at='/settings/{settings}']"))
+}
+
+fn routes_lead_to_their_settings(project: &Project<'_>, browser: &mut Browser) -> Result<()> {
+    docker(
+        project.board,
+        "service create -d --name shop -l bramble.route=shop.example.org -l bramble.sign_in=true whoami",
+    )?;
+    follow_remedy(browser, "addresses")?;
+    browser.sees("shop.example.org")?;
+    follow_remedy(browser, "devices")?;
+    page::fill(
+        browser,
+        "#apps-password-form",
+        &[("password", "for the whole family")],
+    )?;
+    browser.click("#apps-password-form [value=password]")?;
+    condition(project.lab, project.board, "no-sign-in-password", false)
+}
+
+/// The alert is about the files that `family` has lost.
+fn a_silent_target_leads_to_the_alerts(project: &Project<'_>, browser: &mut Browser) -> Result<()> {
+    let silent = project.lab.listen()?;
+    let add = format!(
+        "alert add webhook http://{}/ --name silent --no-test",
+        silent.local_addr()?
+    );
+    command(project.board, &add).ok()?;
+    command(project.board, "alert set --wait 2s").ok()?;
+    follow_remedy(browser, "alerts")?;
+    browser.click("#target-silent [value=remove]")?;
+    condition(project.lab, project.board, "alert-failed", false)
+}
+
+/// The lab's boards have no DRBD.
+fn protection_names_what_it_lacks(browser: &mut Browser) -> Result<()> {
+    page::go(browser, "/apps/family")?;
+    browser.click("#protect-app > summary")?;
+    browser.click("#protect-app [value=protect]")?;
+    browser.sees("kernel module drbd")
 }
 
 /// `family` loses its photos between two backups.
@@ -237,6 +348,8 @@ fn one_app_continues_and_one_waits(project: &Project<'_>, browser: &mut Browser)
     browser.click(GONE)?;
     browser.sees("All changes to")?;
     inspect(browser, "bad-day-gone-for-good")?;
+    // On board-1 the restore would wait for the backup's hook.
+    browser.value("[...document.querySelectorAll('[id^=continue-gitea] option')].find((one) => one.text === 'board-3').selected = true")?;
     browser.click("[id^=continue-gitea] .danger")?;
     page::is_done(browser)?;
     lost.start()?;

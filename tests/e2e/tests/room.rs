@@ -1,10 +1,11 @@
 //! Placement by the memory in use, `bramble top`, and relief for a crowded board. No service reserves memory.
 
 use crate::compose_apps::Project;
+use crate::held_backup::HeldBackup;
 use crate::page_roles::send;
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, page, settled, words, words_with};
-use lab::{Board, CommandOutput, Lab};
+use lab::{Board, CommandOutput, Lab, Repository};
 use serde_json::Value;
 
 const MIB: u64 = 1 << 20;
@@ -285,6 +286,8 @@ fn the_button_moves_an_app_with_data(project: &Project<'_>) -> Result<()> {
         Ok((used()? > HALFWAY).then_some(()))
     })?;
     films_are_on(project, "board-1")?;
+    Repository::init(lab, board)?;
+    let backup = HeldBackup::start(lab, board)?;
     crowd(lab, "more-ballast")?;
     let advice = "Move films from board-1 to board-2";
     let friend = &mut page::open_with(
@@ -300,5 +303,6 @@ fn the_button_moves_an_app_with_data(project: &Project<'_>) -> Result<()> {
     page::is_done(owner)?;
     films_are_on(project, "board-2")?;
     proposes(lab, "No board is crowded")?;
+    backup.finish()?;
     page::has_no_complaints(owner)
 }
