@@ -45,7 +45,7 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
     let own = &config.node;
     let board = BoardIdentity::open(&own.state_dir, &own.run_dir, &own.board_root)?;
     history.start(&own.state_dir, &own.hostname);
-    tracing::info!(board = %board.key, version = env!("CARGO_PKG_VERSION"), "bramble");
+    tracing::info!(board = %board.key, version = env!("CARGO_PKG_VERSION"), commit = env!("BUILT_COMMIT"), "bramble");
     for problem in &own.problems {
         tracing::warn!(%problem, "invalid setting on the card");
     }

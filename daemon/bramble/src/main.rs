@@ -19,10 +19,15 @@ use node::life::Next;
 use node::settings::{Config, Sources};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::LazyLock;
+
+/// The commit comes last, as scripts of all releases expect the protocol right after the version.
+static VERSION: LazyLock<String> =
+    LazyLock::new(|| format!("{}, commit {}", model::VERSION_LINE, env!("BUILT_COMMIT")));
 
 /// Use several boards as one computer, with the docker command.
 #[derive(Parser)]
-#[command(name = "bramble", version = model::VERSION_LINE, after_help = help::EXAMPLES)]
+#[command(name = "bramble", version = VERSION.as_str(), after_help = help::EXAMPLES)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,

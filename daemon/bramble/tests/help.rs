@@ -158,3 +158,15 @@ fn commands_of_the_last_release_are_accepted() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn the_version_names_the_protocol_and_then_the_commit() -> Result<()> {
+    let line = String::from_utf8(run(&["--version"], &[])?.stdout)?;
+    let (version, protocol) = (env!("CARGO_PKG_VERSION"), model::Protocol::CURRENT);
+    let commit = env!("BUILT_COMMIT");
+    assert_eq!(
+        line,
+        format!("bramble {version} (node protocol {protocol}), commit {commit}\n")
+    );
+    Ok(())
+}

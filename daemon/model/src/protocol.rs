@@ -9,7 +9,7 @@
 use crate::{Condition, ConditionKind, Node, NodeDescription};
 use serde::{Deserialize, Serialize};
 
-/// The output of `bramble --version`. `image/lib/bundle.sh` searches the daemon's binary for the part in brackets.
+/// The output of `bramble --version` before the commit. `image/lib/bundle.sh` searches the daemon's binary for the part in brackets.
 pub const VERSION_LINE: &str = concat!(env!("CARGO_PKG_VERSION"), " (node protocol 4)");
 /// The engine label with the version of Bramble's image. A board with another system lacks it.
 pub const SYSTEM_LABEL: &str = "bramble.system";
