@@ -26,6 +26,10 @@ echo "$key $pi_mirror $releases" >"$output/options"
 (compress_card)
 publish_card
 """
+# The real one needs the workspace, and image/test checks its files. This one writes the daemon's ELF machine.
+NOTICES = """#!/bin/sh
+od --address-radix n --format u1 --skip-bytes 18 --read-bytes 1 "$1" | tee "$2/NOTICES.txt" >"$2/sbom.cdx.json"
+"""
 # The three queries of .github/scripts. Any other one fails.
 GH = """#!/bin/sh
 [ -z "$OFFLINE" ] || exit 1
@@ -53,7 +57,7 @@ class Release(unittest.TestCase):
         for name in ("release", "package", "catalog", "bramble.svg"):
             shutil.copy(REPOSITORY / "image" / name, self.clone / "image")
         for name, text in {"image/build": BUILD, "image/test": '#!/bin/sh\n[ -z "$BAD_IMAGE" ]\n', "image/lib/tools.sh": "need_tools() { :; }\n",
-                           "image/test-raspberrypi": "#!/bin/sh\necho FINGERPRINT\n",
+                           "image/test-raspberrypi": "#!/bin/sh\necho FINGERPRINT\n", "image/notices": NOTICES,
                            "LICENSE": "", "Cargo.toml": 'version = "1.2.0"\n', ".gitignore": "/target\n*.key\n"}.items():
             (self.clone / name).write_text(text)
             (self.clone / name).chmod(0o755)
@@ -100,6 +104,8 @@ class Release(unittest.TestCase):
         files = {file.name: file.read_bytes() for file in (self.clone / "target/publish/v1.2.0").iterdir()}
         sums = dict(line.split()[::-1] for line in files.pop("SHA256SUMS").decode().splitlines())
         self.assertEqual(sums, {name: hashlib.sha256(content).hexdigest() for name, content in files.items()})
+        for name in ("NOTICES.txt", "sbom.cdx.json"):
+            self.assertEqual([int(files.pop(f"bramble-1.2.0-{architecture}.{name}")) for architecture in ("arm64", "amd64")], [183, 62])
         self.assertEqual(sorted(files), ["bramble-1.2.0-aarch64", "bramble-1.2.0-debian.img.xz", "bramble-1.2.0-debian.raucb", "bramble-1.2.0.img.xz",
                                          "bramble-1.2.0.packages.txt", "bramble-1.2.0.raucb", "bramble-catalog.tar.gz", "bramble-catalog.tar.gz.sig", "bramble.raucb",
                                          "bramble.rpi-imager-manifest", "bramble.service", "bramble.svg", "bramble_1.2.0_amd64.deb",

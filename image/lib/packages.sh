@@ -94,13 +94,5 @@ list_packages() {
         done < <(installed_packages)
     } >"$work/packages.txt"
     install -D -m 644 "$work/packages.txt" "$tree/usr/share/bramble/packages.txt"
-    licences_of_crates
-}
-
-# The daemon's libraries are linked into it: their licences are told by Cargo, where it is at hand.
-licences_of_crates() {
-    local list=$tree/usr/share/bramble/crates.txt
-    sed -n '/^\[\[package\]\]/{n;s/^name = "\(.*\)"/\1/;h;n;s/^version = "\(.*\)"/\1/;H;x;s/\n/ /p}' \
-        "$repository/Cargo.lock" >"$list"
-    cp "$repository/LICENSE" "$tree/usr/share/bramble/LICENSE"
+    install -m 644 "$repository/LICENSE" "$tree/usr/share/bramble/"
 }

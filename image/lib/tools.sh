@@ -6,7 +6,7 @@ tools=(
     apt:apt-get dpkg:dpkg-deb fakeroot:fakeroot systemd:systemctl kmod:depmod erofs-utils:mkfs.erofs
     cryptsetup-bin:veritysetup mtools:mcopy dosfstools:mkfs.vfat e2fsprogs:mke2fs fdisk:sfdisk xz-utils:xz zstd:zstd
     cpio:cpio binutils:readelf rauc:rauc openssl:openssl squashfs-tools:mksquashfs gzip:gzip git:git gpg:gpg gpg-agent:gpg-agent busybox:busybox
-    device-tree-compiler:dtc debian-archive-keyring:/usr/share/keyrings/debian-archive-trixie-stable.gpg
+    device-tree-compiler:dtc python3:python3 debian-archive-keyring:/usr/share/keyrings/debian-archive-trixie-stable.gpg
 )
 
 # Reports missing packages, or installs them with --install-tools.
