@@ -33,7 +33,7 @@ jobs:
   run:
     runs-on: ubuntu-24.04
     container:
-      image: rust:1-bookworm
+      image: rust:1.95.0-bookworm
       # containerd can't keep its layers on the container's own overlay file system.
       options: --privileged --init --cgroupns=host --volume /dev:/dev --volume /tmp --volume /var/lib/docker
       volumes:
@@ -44,6 +44,8 @@ jobs:
     timeout-minutes: ${{ inputs.minutes }}
     permissions:
       contents: read
+    env:
+      CROSS_RUST: own
     steps:
       # GitHub promises only 14 GB. Deleting is slow, and the space is needed much later.
       - name: Delete the runner's unused SDKs in the background
@@ -58,7 +60,8 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       # The checkout belongs to the runner's user, not to the container's.
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && rustup component add clippy rustfmt
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup component add clippy rustfmt && rustup target add aarch64-unknown-linux-gnu
       # Only main saves caches: every branch can read those, and copies for each branch would exceed the repository's 10 GB.
       - if: inputs.cache != 'none'
         uses: Swatinem/rust-cache@v2

@@ -12,7 +12,7 @@ jobs:
   # `cargo lab test --all` takes longer than a job may, so the lab divides its parts among several.
   plan:
     runs-on: ubuntu-24.04
-    container: rust:1-bookworm
+    container: rust:1.95.0-bookworm
     timeout-minutes: 20
     permissions:
       contents: read
@@ -58,6 +58,7 @@ jobs:
           persist-credentials: false
       # GitHub promises only 14 GB.
       - run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup /usr/share/swift
+      - run: rustup default 1.95.0
       - uses: Swatinem/rust-cache@v2
         with:
           save-if: ${{ github.ref == 'refs/heads/main' }}

@@ -35,7 +35,7 @@ jobs:
     needs: check
     runs-on: ubuntu-24.04
     # cross/setup and image/build need Debian 12.
-    container: rust:1-bookworm
+    container: rust:1.95.0-bookworm
     timeout-minutes: 90
     permissions:
       contents: read
@@ -47,7 +47,7 @@ jobs:
         uses: Swatinem/rust-cache@v2
         with:
           workspaces: . -> target/cross/build
-      - run: cross/build
+      - run: rustup target add aarch64-unknown-linux-gnu && CROSS_RUST=own cross/build
       - uses: actions/upload-artifact@v6
         with:
           name: daemon
@@ -58,7 +58,7 @@ jobs:
     needs: check
     runs-on: ubuntu-24.04
     # The package needs the C library that it is built with, or a newer one: Debian 12's.
-    container: rust:1-bookworm
+    container: rust:1.95.0-bookworm
     timeout-minutes: 90
     permissions:
       contents: read
@@ -79,7 +79,7 @@ jobs:
   files:
     needs: [daemon, amd64]
     runs-on: ubuntu-24.04
-    container: rust:1-bookworm
+    container: rust:1.95.0-bookworm
     timeout-minutes: 60
     environment: ${{ github.ref_type == 'tag' && 'release' || '' }}
     permissions:
@@ -179,8 +179,18 @@ jobs:
       cache: ${{ github.ref_type == 'branch' && 'restore' || 'none' }}
       keep-logs: true
 
+  # After `files`, so that its tools can't replace a daemon before the signing.
+  advisories:
+    needs: files
+    uses: ./.github/workflows/advisories.yml
+    permissions:
+      contents: read
+    with:
+      # A weekly rebuild has the crates that boards already run, and must still bring them Debian's fixes.
+      only-warn: ${{ github.ref_type == 'tag' && github.event_name == 'workflow_dispatch' }}
+
   publish:
-    needs: [files, last, try]
+    needs: [files, last, try, advisories]
     if: github.ref_type == 'tag'
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -199,5 +209,6 @@ jobs:
           PRERELEASE: ${{ needs.last.outputs.prerelease-reason != '' }}
           NOTES: ${{ needs.last.outputs.prerelease-reason }}
         run: |
+          page=$GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/daemon/docs/releases.md
           gh release create "$GITHUB_REF_NAME" files/* --verify-tag --prerelease="$PRERELEASE" \
-            --title "Bramble ${GITHUB_REF_NAME#v}" --notes "$NOTES" --generate-notes
+            --title "Bramble ${GITHUB_REF_NAME#v}" --notes "$NOTES Read [what is new, and how to update]($page)." --generate-notes

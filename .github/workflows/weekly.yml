@@ -18,6 +18,7 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - run: rustup default 1.95.0
       - uses: Swatinem/rust-cache@v2
         with:
           save-if: ${{ github.ref == 'refs/heads/main' }}
@@ -75,7 +76,7 @@ jobs:
     needs: latest
     if: needs.latest.outputs.tag != ''
     runs-on: ubuntu-24.04
-    container: rust:1-bookworm
+    container: rust:1.95.0-bookworm
     timeout-minutes: 60
     permissions:
       contents: read

@@ -4,14 +4,14 @@ use std::process::Command;
 
 use anyhow::Result;
 use clap::Args;
-use lab::cargo::cargo;
+use lab::cargo::{building, cargo};
 
 use super::{all_of, arrows::Arrows, show};
 
 /// Options of two cargo commands that cover every target: `--all-targets` leaves out the test programs that need root.
 pub const ALL_TARGETS: [&str; 2] = ["--all-targets", "--test=*"];
 
-/// Check formatting, lints, crate dependencies and workflows, without changing anything
+/// Check formatting, lints, crate dependencies, licences and workflows, without changing anything
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  cargo lab verify       `cargo lab fix` corrects what it can")]
 pub struct Verify {}
@@ -39,8 +39,15 @@ pub fn check(lints: impl FnOnce() -> Result<()>) -> Result<()> {
         Arrows {}.run(),
         show(&mut cargo(&["fmt", "--all", "--check"])),
         workflows(),
+        third_party_crates(),
         lints(),
     ])
+}
+
+/// Applies `.cargo/deny.toml`. Advisories change without a commit, so a workflow checks those.
+fn third_party_crates() -> Result<()> {
+    let deny = lab::packages::program("cargo-deny", "cargo install --locked cargo-deny")?;
+    show(building(deny).args(["--locked", "--workspace", "check", "licenses", "sources", "bans"]))
 }
 
 /// Checks `.github/workflows`. actionlint passes their scripts to shellcheck, which `cargo lab setup` installs.
