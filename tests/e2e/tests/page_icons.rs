@@ -1,9 +1,10 @@
 //! The page shows apps by their own icons and titles, and neither runs as the page.
 
 use crate::compose_apps::Project;
+use crate::routes::on_switch;
 use anyhow::{Result, ensure};
 use bramble_e2e::browser::Browser;
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, page, script, settled};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, page, script, settled, words};
 use lab::Lab;
 use serde_json::json;
 
@@ -53,6 +54,7 @@ fn apps_have_their_own_icons_and_names() -> Result<()> {
     })?;
     lab.part("the owner's words", || places_have_the_owners_words(browser))?;
     lab.part("scripts", || icons_and_titles_do_not_run(browser))?;
+    lab.part("falling asleep", || looks_let_the_app_fall_asleep(site))?;
     page::has_no_complaints(browser)
 }
 
@@ -68,6 +70,8 @@ fn install(site: &Project<'_>) -> Result<()> {
     );
     site.inside("gitea_gitea", &files)?;
     site.app("sleep gitea --after 3s").ok()?;
+
+    bramble(board, &words("swarm settings household=gitea")).ok()?;
 
     docker(board, SHELF)?;
     site.write("favicon.ico", &icon(42, "<script>top.hasRun = 1</script>"))?;
@@ -106,7 +110,40 @@ fn request(app: &str) -> String {
 fn the_app_sleeps_on(site: &Project<'_>, browser: &mut Browser) -> Result<()> {
     let status = browser.value(&format!("{}.then((answer) => answer.status)", request("gitea")))?;
     ensure!(status == 204, "the status is {status}");
+    contains(&look_at_the_household(site)?, "204 No Content")?;
+    contains(&ask_as_the_board(site)?, "is asleep")?;
     contains(&site.app("ls").ok()?, "sleeping")
+}
+
+/// The head and body of the board's response to a request from the LAN.
+fn get(site: &Project<'_>, request: &str) -> Result<String> {
+    let line = format!(
+        "curl -qsSi --noproxy * -m 20 --connect-to ::{}: {request}",
+        site.board.address()
+    );
+    on_switch(site.lab, &words(&line))
+}
+
+/// Makes the requests of the household's page, and returns the response with Gitea's icon.
+fn look_at_the_household(site: &Project<'_>) -> Result<String> {
+    let url = format!("http://{}/household", site.board.address());
+    contains(&get(site, &url)?, "Gitea")?;
+    get(site, "http://git.local/.well-known/bramble/probe")?;
+    get(site, &format!("{url}/icons/gitea"))
+}
+
+/// The board's own request for the icon, which its cache makes rare.
+fn ask_as_the_board(site: &Project<'_>) -> Result<String> {
+    get(site, "-A bramble-icons http://git.local/logo.svg")
+}
+
+fn looks_let_the_app_fall_asleep(site: &Project<'_>) -> Result<()> {
+    contains(&ask_as_the_board(site)?, "<svg")?;
+    site.app("sleep gitea --after 3s").ok()?;
+    site.lab.wait_for("Gitea's sleep", TIMEOUT, || {
+        contains(&look_at_the_household(site)?, "<svg")?;
+        contains(&ask_as_the_board(site)?, "is asleep").map(Some)
+    })
 }
 
 fn places_have_the_owners_words(browser: &mut Browser) -> Result<()> {

@@ -88,8 +88,8 @@ fn variables_and_files_become_fields(browser: &mut Browser) -> Result<()> {
     page::fill(browser, "#editor", &[("file:web.env", "SIZE=9\n")])?;
     browser.click("[value=check]")?;
     for text in [
-        "Creates the service shop_web",
-        "Keeps the folder data in the volume shop_data",
+        "Creates the service web",
+        "Keeps the folder data in the volume data",
     ] {
         browser.sees(text)?;
     }
@@ -102,7 +102,7 @@ fn only_a_plan_that_was_seen_is_applied(browser: &mut Browser, board: &Board) ->
     browser.sees("no longer finds its files at /data")?;
     page::audit(browser, "editor-question")?;
     browser.click("[data-plan] [value=keep]")?;
-    browser.sees("Keeps the folder data/web in the volume shop_data\n")?;
+    browser.sees("Keeps the folder data/web in the volume data\n")?;
     docker(board, "service update -d --label-add owner=anna shop_web")?;
     browser.click("[data-plan] button")?;
     browser.sees("you had not seen this plan")?;

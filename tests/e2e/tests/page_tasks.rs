@@ -47,7 +47,7 @@ const TASKS: [(&str, usize, Task); 20] = [
     ("see and edit an app's file", 4, edit_the_file),
     ("go back to a version", 4, go_back),
     ("change a variable", 3, change_a_variable),
-    ("see memory and processor", 1, see_usage),
+    ("see memory and processor", 0, see_usage),
     ("give an app a name with HTTPS", 4, name_an_app),
     ("see volumes and sizes", 1, see_volumes),
     ("replicate a volume", 4, replicate),
@@ -192,7 +192,7 @@ fn edit_the_file(owner: &mut Owner<'_>) -> Result<()> {
     )?;
     let plan = browser.text()?;
     ensure!(
-        plan.contains("Updates the service blog_web") && !plan.contains("blog_db"),
+        plan.contains("Updates the service web") && !plan.contains("the service db"),
         "{plan}"
     );
     audit(browser, "editor-difference")?;
@@ -223,10 +223,10 @@ fn change_a_variable(owner: &mut Owner<'_>) -> Result<()> {
 }
 
 fn see_usage(owner: &mut Owner<'_>) -> Result<()> {
-    audit(&mut owner.browser, "apps")?;
-    owner.browser.click("#pool")?;
-    let is_shown = r"['blog', 'photos'].every((app) => /[1-9]\d* [kM]B.*\d+\s%/s.test(document.querySelector(`#app-usage tr:has([href*=${app}])`)?.innerText))";
-    owner.browser.until(is_shown)
+    owner.browser.show_on(bramble_e2e::browser::LAPTOP, "light")?;
+    let is_shown = r"['#app-blog', '#app-photos'].every((app) => /[1-9]\d* [kM]B · \d+\s% CPU/.test(document.querySelector(app).innerText))";
+    owner.browser.until(is_shown)?;
+    audit(&mut owner.browser, "apps")
 }
 
 /// One click is for a name that not all systems could resolve.

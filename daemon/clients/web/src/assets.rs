@@ -13,7 +13,7 @@ const SCRIPT: &str = "text/javascript; charset=utf-8";
 const SVG: &str = "image/svg+xml";
 /// The style sheets, served as one file. Later sheets override earlier ones.
 const STYLES: &str = concat!(
-    include_str!("assets/styles/palette.css"),
+    include_str!("../../../network/guestpages/src/palette.css"),
     include_str!("assets/styles/text.css"),
     include_str!("assets/styles/frame.css"),
     include_str!("assets/styles/controls.css"),

@@ -44,11 +44,16 @@ pub(crate) async fn guard(request: Request, next: Next) -> Response {
             "Cross-site requests are not allowed.".to_owned(),
         )),
     };
-    let mut response = match taken {
+    let response = match taken {
         Ok(request) => next.run(request).await,
         Err(error) => Refusal::from(error).into_response(),
     };
-    for (name, value) in HEADERS {
+    with_defaults(response, &HEADERS)
+}
+
+/// Adds those of the headers that the response lacks.
+pub(crate) fn with_defaults(mut response: Response, headers: &[(&'static str, &'static str)]) -> Response {
+    for &(name, value) in headers {
         response
             .headers_mut()
             .entry(name)

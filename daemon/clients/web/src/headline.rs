@@ -62,18 +62,24 @@ fn backups(apps: &[(&str, &AppStatus)], now: Timestamp) -> Option<String> {
         (!titles.is_empty()).then(|| format!("but {} {what}.", subject(&titles, "has", "have")))
     };
     let oldest = apps.iter().flat_map(|app| backup_times(app.1)).flatten().min();
-    let left_out = gap(
-        |status| !status.unsaved.is_empty(),
-        "files that backups leave out",
-    );
-    let saved = match (oldest.map(|time| ago(time, now)), left_out) {
-        (Some(age), None) => Some(format!("and your apps were saved {age}.")),
-        (Some(age), Some(left_out)) => Some(format!("and was saved {age}, {left_out}")),
-        (None, left_out) => left_out,
+    let has_failed_proof = |status: &AppStatus| {
+        status
+            .app
+            .rehearsals
+            .as_ref()
+            .is_some_and(|last| last.failure.is_some())
     };
-    gap(|status| backup_times(status).contains(&None), "no backup yet")
+    gap(|status| !status.shrunk_volumes.is_empty(), "lost files")
+        .or_else(|| gap(|status| backup_times(status).contains(&None), "no backup yet"))
         .or_else(|| gap(|status| !status.old_backups.is_empty(), "no recent backup"))
-        .or(saved)
+        .or_else(|| gap(has_failed_proof, "a backup whose proof failed"))
+        .or_else(|| {
+            gap(
+                |status| !status.unsaved.is_empty(),
+                "files that backups leave out",
+            )
+        })
+        .or_else(|| oldest.map(|time| format!("and your apps were saved {}.", ago(time, now))))
 }
 
 /// The time of the last backup of each volume that backups include.
@@ -132,7 +138,10 @@ mod tests {
             unsaved: vec!["the folder /srv".to_owned()],
             ..saved_at(&[Some(9)])
         };
+        let mut unproved = saved_at(&[Some(9)]);
+        unproved.app.rehearsals.get_or_insert_default().failure = Some("db ended".to_owned());
         for (status, end) in [
+            (unproved, ", but Gitea has a backup whose proof failed."),
             (saved_at(&[]), "."),
             (
                 saved_at(&[Some(9), Some(7)]),
@@ -140,10 +149,7 @@ mod tests {
             ),
             (saved_at(&[Some(9), None]), ", but Gitea has no backup yet."),
             (old, ", but Gitea has no recent backup."),
-            (
-                partial,
-                ", and was saved 1 hour ago, but Gitea has files that backups leave out.",
-            ),
+            (partial, ", but Gitea has files that backups leave out."),
         ] {
             let facts = Facts {
                 apps: Some(vec![("Gitea", &status)]),

@@ -10,7 +10,7 @@ use crate::form::{Fields, Reply};
 use crate::guard::{BUNDLE, STACK, guard, host, with_body};
 use crate::household::{Household, HouseholdSources, Listener};
 use crate::html;
-use crate::icons::Icon;
+use crate::icons::icon_or_nothing;
 use crate::image;
 use crate::page::Page;
 use crate::place::link;
@@ -177,11 +177,6 @@ async fn app_icon(
     page.access.role(&headers).await?;
     let state = page.observer.state().await;
     Ok(icon_or_nothing(page.icons.own(&state, &app).await))
-}
-
-/// Many apps have no icon, and a browser logs every 404 as an error.
-fn icon_or_nothing(icon: Option<Icon>) -> Response {
-    icon.ok_or(StatusCode::NO_CONTENT).into_response()
 }
 
 /// The cluster's CA certificate, for users who want their browser to trust it.

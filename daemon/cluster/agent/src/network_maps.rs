@@ -6,6 +6,7 @@
 //!   every task of the cluster, and the leader sends it again, so that is written seldom; networks that come and go are written soon.
 
 use crate::worker_state::WorkerState;
+use model::household::Availability;
 use model::network_map::{NetworkMap, Overlay};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -112,6 +113,7 @@ impl NetworkMapWriter {
         let Some(newest) = self.worker.networks.target().borrow().received().cloned() else {
             return false;
         };
+        let newest = without_availability(newest);
         // Numbers are of no interest on the card: another leader counts anew.
         let same = |kept: &Arc<NetworkMap>| {
             NetworkMap {
@@ -129,6 +131,22 @@ impl NetworkMapWriter {
         }
         true
     }
+}
+
+/// The apps' availability is outdated after a power cut, and each change of it would write all routes and certificates again.
+fn without_availability(mut network_map: Arc<NetworkMap>) -> Arc<NetworkMap> {
+    if network_map
+        .routing
+        .apps
+        .iter()
+        .any(|app| app.availability != Availability::default())
+    {
+        let routing = Arc::make_mut(&mut Arc::make_mut(&mut network_map).routing);
+        for app in &mut routing.apps {
+            app.availability = Availability::default();
+        }
+    }
+    network_map
 }
 
 /// A network without those in it.

@@ -67,7 +67,7 @@ pub fn document(title: &str, head: Markup, body: Markup) -> String {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="theme-color" content=(THEME_COLOUR);
                 title { (title) }
-                style { (PreEscaped(include_str!("guest.css"))) }
+                style { (PreEscaped(include_str!("palette.css"))) (PreEscaped(include_str!("guest.css"))) }
                 (head)
             }
             body { (SPRIG) (body) }

@@ -4,6 +4,7 @@ use super::Context;
 use crate::consent;
 use crate::form::{Fields, Reply};
 use crate::html;
+use crate::names::Names;
 use crate::place::link;
 use crate::refusal::Refusal;
 use apps::{Action, Check, Choices, Content, File, Kind, Source, Value, ready};
@@ -94,7 +95,8 @@ pub(super) async fn apply(api: &ApiClient, check: &mut Check, form: &Fields) -> 
 }
 
 fn risks(check: &Check) -> Vec<String> {
-    check.risks().map(|risk| risk.text.clone()).collect()
+    let names = Names::of_plan(check);
+    check.risks().map(|risk| names.words(&risk.text)).collect()
 }
 
 pub(crate) fn starts(form: &Fields) -> bool {

@@ -10,12 +10,13 @@ mod tiles;
 pub use faces::follow_faces;
 
 use crate::cluster::ClusterState;
-use crate::guard::host;
+use crate::guard::{host, with_defaults};
+use crate::icons::icon_or_nothing;
 use crate::page::Page;
 use crate::port_80;
 use axum::Router;
 use axum::extract::{Path, Request, State};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::get;
@@ -167,14 +168,7 @@ async fn admit(State((household, listener)): Served, request: Request, next: Nex
             Listener::Admin => Redirect::temporary("/").into_response(),
         };
     }
-    let mut response = next.run(request).await;
-    for (name, value) in HEADERS {
-        response
-            .headers_mut()
-            .entry(name)
-            .or_insert(HeaderValue::from_static(value));
-    }
-    response
+    with_defaults(next.run(request).await, &HEADERS)
 }
 
 async fn show(State((household, listener)): Served, headers: HeaderMap) -> Response {
@@ -208,5 +202,5 @@ async fn icon(State((household, _)): Served, Path(app): Path<String>) -> Respons
     }
     let state = household.cluster().await;
     let icon = household.page.icons.own(&state, &app).await;
-    icon.ok_or(StatusCode::NOT_FOUND).into_response()
+    icon_or_nothing(icon)
 }

@@ -92,7 +92,10 @@ fn happening(entry: &HistoryEntry) -> String {
         EntryType::End => {
             let text = entry.text();
             let (_, lasted) = text.rsplit_once(" ended").unwrap_or_default();
-            format!("resolved{lasted}: {}", entry.kind.replace('-', " "))
+            format!(
+                "resolved{lasted}: {}",
+                entry.kind.replace('-', " ").replace("tasks", "programs")
+            )
         }
         _ => entry.text(),
     }

@@ -1,12 +1,12 @@
 //! The first place: the cluster, what needs attention, and all apps.
 
 use super::parts::{self, head};
-use super::{activity, backups, catalog, computer, conditions, icon, member, no_quorum, notes, trust};
+use super::{activity, backups, catalog, computer, conditions, icon, member, no_quorum, notes, trust, usage};
 use crate::app::App;
 use crate::place::link;
 use crate::view::View;
 use apps::ready;
-use management::{AppStatus, api};
+use management::{AppStatus, ClusterUsage, api};
 use maud::{Markup, html};
 use model::{Condition, ConditionKind};
 
@@ -33,6 +33,7 @@ pub(super) fn list(view: &View<'_>, apps: &[App<'_>]) -> Markup {
             (no_quorum::last_apps(view))
         };
     }
+    let used = usage::current(view);
     let statuses = view.call(api::apps(None)).unwrap_or_default();
     // The app's own card says it better.
     let is_on_card = |condition: &Condition| {
@@ -45,12 +46,12 @@ pub(super) fn list(view: &View<'_>, apps: &[App<'_>]) -> Markup {
         @if view.may_deploy() { a.button.first href="#/add" { "Add an app" } }
     };
     html! {
-        (computer::picture(view, apps, &statuses))
+        (computer::picture(view, apps, &statuses, &used))
         (conditions::section(view, "attention", true, &|condition| condition.is_warning() && !is_on_card(condition)))
         (head("Apps", None, beside))
         @if apps.is_empty() { (suggestions(view)) } @else {
             ul.launcher #apps {
-                @for app in apps { (tile(view, app, statuses.iter().find(|status| status.app.name == app.name))) }
+                @for app in apps { (tile(view, app, statuses.iter().find(|status| status.app.name == app.name), &used)) }
             }
             p.none #no-match { "No app matches." }
         }
@@ -70,7 +71,7 @@ fn suggestions(view: &View<'_>) -> Markup {
     }
 }
 
-fn tile(view: &View<'_>, app: &App<'_>, status: Option<&AppStatus>) -> Markup {
+fn tile(view: &View<'_>, app: &App<'_>, status: Option<&AppStatus>, used: &ClusterUsage) -> Markup {
     let (level, state) = app.state();
     let title = view.title(app.name);
     let noted = app.members.iter().filter(|member| !member.row.notes.is_empty());
@@ -83,6 +84,9 @@ fn tile(view: &View<'_>, app: &App<'_>, status: Option<&AppStatus>) -> Markup {
             (icon::app(view, app.name))
             h2 { a.name href=(link(&["apps", app.name])) { (title) } }
             (super::sleep::state(status, level, &state))
+            @if let Some((memory, processor)) = usage::figures(used, &app.members) {
+                p.quiet.used title="Memory and processor in use" { (memory) " · " (processor) " CPU" }
+            }
             @if !warnings.is_empty() { ul.marks { @for warning in warnings { li.warm { (warning) } } } }
             (open(view, app))
             @if let Some(member) = noted.min_by_key(|member| member.row.remedy.is_none()) { (member::notes(view, app, member)) }

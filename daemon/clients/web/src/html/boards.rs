@@ -68,7 +68,7 @@ fn list(view: &View<'_>, apps: &[App<'_>], period: Period) -> Markup {
     html! {
         (head("Boards", None, buttons))
         @if view.state.silence.is_some() { (super::no_quorum::note(view)) } @else {
-            (computer::picture(view, apps, &view.call(api::apps(None)).unwrap_or_default()))
+            (computer::picture(view, apps, &view.call(api::apps(None)).unwrap_or_default(), &usage::current(view)))
         }
         (conditions::section(view, "attention", true, &|condition| condition.subject.kind == SubjectKind::Board))
         @if let Some(history) = &history {

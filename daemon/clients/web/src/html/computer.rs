@@ -16,8 +16,13 @@ pub(super) const MAX_BOARDS: usize = 12;
 /// The icons that fit on a board, including the count of the other apps.
 const MAX_ICONS: usize = 10;
 
-pub(super) fn picture(view: &View<'_>, apps: &[App<'_>], statuses: &[AppStatus]) -> Markup {
-    let (mut all, used) = (boards::all(view.state), usage::current(view));
+pub(super) fn picture(
+    view: &View<'_>,
+    apps: &[App<'_>],
+    statuses: &[AppStatus],
+    used: &ClusterUsage,
+) -> Markup {
+    let mut all = boards::all(view.state);
     if all.len() > MAX_BOARDS {
         all.sort_by_key(|board| !board.is_offline());
     }
@@ -43,10 +48,10 @@ pub(super) fn picture(view: &View<'_>, apps: &[App<'_>], statuses: &[AppStatus])
         section #cluster aria-label="The cluster" {
             div.verdict {
                 p #headline data-level=(sentence.level.class()) { strong { (sentence.lead) } " " (sentence.rest) }
-                (pool(&used))
+                (pool(used))
             }
             ul.vine aria-label="Boards" {
-                @for board in all.iter().take(MAX_BOARDS) { (machine(view, board, &placed, &used)) }
+                @for board in all.iter().take(MAX_BOARDS) { (machine(view, board, &placed, used)) }
             }
             @if all.len() > MAX_BOARDS { a.more-boards href="#/boards" { "And " (count(all.len() - MAX_BOARDS, "more board")) } }
             @for line in placed.iter().filter_map(|one| transit(view, one, &all)) { (line) }

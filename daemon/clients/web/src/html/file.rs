@@ -9,6 +9,7 @@ use crate::actions::compose::{
 use crate::boards::Level;
 use crate::form::Fields;
 use crate::lookups::Query;
+use crate::names::Names;
 use crate::view::View;
 use apps::{Action, Check, Content, Field, Outcome, Problem, Severity, Source, Value, Version};
 use maud::{Markup, html};
@@ -186,13 +187,24 @@ pub(crate) fn problems(problems: &[Problem], prefix: &str) -> Markup {
     }
 }
 
+/// The problems of a check, with its risks in the owner's words. The other problems quote the file.
+pub(super) fn findings(check: &Check) -> Markup {
+    let (names, mut all) = (Names::of_plan(check), check.problems.clone());
+    for problem in &mut all {
+        if matches!(problem.severity, Severity::Question | Severity::Caution) {
+            problem.text = names.words(&problem.text);
+        }
+    }
+    problems(&all, VARIABLE)
+}
+
 /// The result of a check. `current`: the source of the app's current version.
 pub(crate) fn checked(check: &Check, current: Option<&Source>, form: &Fields) -> Markup {
     html! {
         @if form.has("file") { (inputs(&check.source, Some(check), form)) }
         div data-plan {
             @if starts(form) && check.is_ready() { p.note { "Nothing was applied, as you had not seen this plan. Read it, and apply again." } }
-            (problems(&check.problems, VARIABLE))
+            (findings(check))
             @if check.is_ready() {
                 @if !form.has("file") { h2 { "If you go back" } }
                 (changes(check, current))
@@ -233,18 +245,21 @@ pub(super) fn buttons(check: &Check, exists: bool) -> Markup {
 }
 
 fn plan(check: &Check) -> Markup {
+    let prefix = format!("{}_", check.name);
+    let as_in_file =
+        |name: &str| html! { b title=(name) { (name.strip_prefix(prefix.as_str()).unwrap_or(name)) } };
     html! {
         ul.rows.plan {
             @for step in check.plan.iter().filter(|step| step.action != Action::Keep) {
                 li.row { div {
                     p {
                         @match step.action { Action::Create => "Creates", Action::Remove => "Removes", _ => "Updates" }
-                        " the " (step.kind.to_string()) " " b { (step.name) }
+                        " the " (step.kind.to_string()) " " (as_in_file(&step.name))
                     }
                     @for change in &step.changes { (difference::of_value(&change.what, change.old.as_deref(), change.new.as_deref())) }
                 } }
             }
-            @for folder in check.folders.iter().filter(|folder| !folder.volume.is_empty()) { li.row { p { "Keeps the folder " (folder.path) " in the volume " b { (folder.volume) } } } }
+            @for folder in check.folders.iter().filter(|folder| !folder.volume.is_empty()) { li.row { p { "Keeps the folder " (folder.path) " in the volume " (as_in_file(&folder.volume)) } } }
             @if !check.changes_anything() { li.row { p { "The app keeps running as it is." } } }
         }
     }

@@ -55,7 +55,7 @@ pub(crate) fn checked(check: &Check, current: Option<&Source>, warnings: &[Strin
                 (fold("git-file", &format!("The file of {}", base.title()), html! { pre.text { (check.source.file) } }))
             }
             @for warning in warnings { p.note { (warning) } }
-            (file::problems(&check.problems, VARIABLE))
+            (file::findings(check))
             @if check.is_ready() {
                 (file::changes(check, current))
                 @if keeps_volumes(form) { input type="hidden" name=(KEEP) value="on"; }

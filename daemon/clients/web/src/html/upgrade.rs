@@ -5,6 +5,7 @@ use super::{file, parts};
 use crate::actions::compose::{KEEP, START_UNSAVED, UPGRADE, VARIABLE, keeps_volumes};
 use crate::form::Fields;
 use crate::lookups::Query;
+use crate::names::Names;
 use crate::place::link;
 use crate::view::View;
 use apps::upstream::Conflict;
@@ -68,7 +69,7 @@ pub(crate) fn plan(check: &Check, installed: &Source, unsaved: &[String], form: 
         @if unsaved.is_empty() {
             (file::buttons(check, true))
         } @else {
-            p.note { "A newer program may change its data for good. There is no backup of " (model::first_names(unsaved)) " from the last hour." }
+            p.note { "A newer program may change its data for good. There is no backup of " (Names::of_plan(check).words(&model::first_names(unsaved))) " from the last hour." }
             div.buttons {
                 button.first name="act" value="back-up" { "Back up first" }
                 button.danger name="act" value=(START_UNSAVED) { "Apply without a backup" }
@@ -77,7 +78,7 @@ pub(crate) fn plan(check: &Check, installed: &Source, unsaved: &[String], form: 
     };
     html! {
         (questions(check, form))
-        div data-plan { (file::problems(&check.problems, VARIABLE)) @if check.is_ready() { (file::changes(check, Some(installed))) (buttons) } }
+        div data-plan { (file::findings(check)) @if check.is_ready() { (file::changes(check, Some(installed))) (buttons) } }
     }
 }
 

@@ -109,8 +109,15 @@ pub(super) fn tab(view: &View<'_>, name: &str, period: Period) -> Markup {
     }
 }
 
-/// The memory and processor time of these services and containers together; empty if none is measured or their app sleeps.
+/// [`figures`] as a line, which may be empty.
 pub(super) fn summary(usage: &ClusterUsage, members: &[Member<'_>]) -> String {
+    figures(usage, members)
+        .map(|(memory, processor)| format!("{memory} memory · {processor} CPU"))
+        .unwrap_or_default()
+}
+
+/// The memory and processor time of these services and containers together, unless none is measured or their app sleeps.
+pub(super) fn figures(usage: &ClusterUsage, members: &[Member<'_>]) -> Option<(String, String)> {
     let known = members.iter().filter_map(|member| {
         let app = usage
             .apps
@@ -123,11 +130,9 @@ pub(super) fn summary(usage: &ClusterUsage, members: &[Member<'_>]) -> String {
         found.map(|used| (used.memory, used.millicores))
     });
     let sum = known.reduce(|sum, one| (sum.0.saturating_add(one.0), sum.1.saturating_add(one.1)));
-    let Some((memory, millicores)) = sum else {
-        return String::new();
-    };
+    let (memory, millicores) = sum?;
     let processor = Measure::Processor.in_words(millicores).replace(' ', "\u{a0}");
-    format!("{} memory · {processor} CPU", size(memory))
+    Some((size(memory), processor))
 }
 
 #[cfg(test)]

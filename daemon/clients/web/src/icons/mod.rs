@@ -10,6 +10,8 @@ mod site;
 pub(crate) use image::{Icon, initial, letter};
 
 use crate::cluster::ClusterState;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use client::ApiClient;
 use management::api;
@@ -101,6 +103,11 @@ impl Icons {
             Outcome::Missing
         }
     }
+}
+
+/// Many apps have no icon, and a browser logs every 404 as an error.
+pub(crate) fn icon_or_nothing(icon: Option<Icon>) -> Response {
+    icon.ok_or(StatusCode::NO_CONTENT).into_response()
 }
 
 /// The outcome of a search.

@@ -77,6 +77,9 @@ fn route_url(entrance: &Entrance) -> Option<Url> {
 fn port_url(member: &Member<'_>, status: &AppStatus) -> Option<Url> {
     let url = Url::parse(member.row.ports.iter().find_map(|port| port.url.as_deref())?).ok()?;
     let number = url.port_or_known_default()?;
+    // A port that is published at one address may be another program's at this board.
+    let is_everywhere =
+        |port: &model::PortConfig| port.host_ip.is_none_or(|address| address.is_unspecified());
     let is_own = match member.object {
         Object::Service(service) => {
             let mut ports = service
@@ -87,15 +90,10 @@ fn port_url(member: &Member<'_>, status: &AppStatus) -> Option<Url> {
             let has_all_ports = |entrance: &Entrance| {
                 entrance.kind == EntranceKind::HostNetwork && entrance.service == service.spec.name
             };
-            ports.any(|port| port.publishes(model::PortProtocol::Tcp, number))
+            ports.any(|port| port.publishes(model::PortProtocol::Tcp, number) && is_everywhere(port))
                 || status.entrances.iter().any(has_all_ports)
         }
-        // A port can be published at an address that is no board's.
-        Object::Container(container) => container.ports.iter().all(|port| {
-            port.config()
-                .host_ip
-                .is_none_or(|address| address.is_unspecified())
-        }),
+        Object::Container(container) => container.ports.iter().all(|port| is_everywhere(&port.config())),
     };
     is_own.then_some(url)
 }

@@ -4,10 +4,11 @@ mod words;
 
 use crate::app::Object;
 use crate::cluster::ClusterState;
+use apps::{Check, Kind};
 use client::ApiClient;
 use management::api;
 use management::catalog::OWN_STORE;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -21,6 +22,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct Names {
     /// The app of each service and container.
     members: BTreeMap<String, String>,
+    /// The volumes that services and containers mount.
+    volumes: BTreeSet<String>,
     /// The apps that the API lists, each with its origin unless the app is built in or the owner's own.
     origins: BTreeMap<String, Option<Origin>>,
     /// The host names, which tell volumes of one name apart: `home-1/gitea_data`.
@@ -38,12 +41,31 @@ pub(crate) struct Origin {
 }
 
 impl Names {
+    /// The names in a plan, which the cluster may not have yet.
+    pub fn of_plan(check: &Check) -> Self {
+        let named = |kind: Kind| {
+            check
+                .plan
+                .iter()
+                .filter(move |step| step.kind == kind)
+                .map(|step| step.name.clone())
+        };
+        Self {
+            members: named(Kind::Service)
+                .map(|name| (name, check.name.clone()))
+                .collect(),
+            volumes: named(Kind::Volume).collect(),
+            ..Self::default()
+        }
+    }
+
     /// The names after a new look at the cluster. Without a leader, the last names stay.
     pub async fn updated(mut self, engine: &ApiClient, state: &ClusterState) -> Self {
         let members = members(state);
         let is_fresh = members == self.members && self.read_at.is_some_and(|at| at.elapsed() < MAX_AGE);
         if state.silence.is_none() && !is_fresh {
             (self.members, self.read_at) = (members, Some(Instant::now()));
+            self.volumes = volumes(state);
             self.boards = Vec::from_iter(state.nodes.iter().map(|node| node.description.hostname.clone()));
             let _timeout = tokio::time::timeout(TIMEOUT, Box::pin(self.read_origins(engine))).await;
         }
@@ -109,7 +131,7 @@ impl Names {
         Some(match part {
             _ if is_alone || letters(part) == letters(app) => title.to_owned(),
             "default" => format!("{title}'s network"),
-            _ => format!("{title}'s {}", part.replace('_', " ")),
+            _ => format!("{title}'s {part}"),
         })
     }
 
@@ -149,6 +171,23 @@ fn members(state: &ClusterState) -> BTreeMap<String, String> {
     Object::all(state).into_iter().map(named).collect()
 }
 
+fn volumes(state: &ClusterState) -> BTreeSet<String> {
+    let specs = state
+        .services
+        .iter()
+        .filter_map(|service| service.spec.task_template.container_spec.as_ref());
+    let of_services = specs
+        .flat_map(|spec| spec.mounts.iter().flatten())
+        .filter_map(|mount| mount.source.clone());
+    let mounts = state
+        .containers
+        .iter()
+        .flat_map(|container| container.mounts.iter().flatten());
+    of_services
+        .chain(mounts.filter_map(|mount| mount.name.clone()))
+        .collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -178,7 +217,7 @@ mod tests {
         for state in [healthy, silent] {
             names = names.updated(&engine, &state).await;
             assert_eq!(
-                names.words("diary_web, diary_pages"),
+                names.words("diary_web, volume diary_pages"),
                 "Dear Diary, Dear Diary's pages"
             );
             assert_eq!([names.title("gitea"), names.title("blog")], ["Gitea", "blog"]);

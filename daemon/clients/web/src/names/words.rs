@@ -18,52 +18,65 @@ const NOUNS: [&str; 5] = ["service", "volume", "container", "network", "app"];
 const BEFORE_APP: [&str; 9] = [
     "", "continue", "for", "move", "of", "protect", "remove", "restore", "update",
 ];
+/// The words after which "task" is the scheduler's term. Elsewhere, it may be the name of an app, a volume or a file.
+const BEFORE_TASK: [&str; 11] = [
+    "a", "accept", "accepts", "each", "has", "its", "new", "no", "old", "several", "the",
+];
+/// The phrases after whose colon a message has a program's output or a path. A number may precede the colon.
+const BEFORE_OUTPUT: [&str; 6] = [
+    "ended with code",
+    "health check fails",
+    "killed after",
+    "not found in the image",
+    "not found on the board",
+    "unhealthy container",
+];
+const QUOTES: [char; 4] = ['"', '`', '“', '”'];
 /// The length of a task's ID.
 const ID_LENGTH: usize = 25;
 
 impl Names {
-    /// A message or a name with the apps' titles, and without tasks and digests. Commands and paths stay as they are.
+    /// A message or a name with the apps' titles, and without tasks and digests. Commands, paths, quotations and programs' output stay as they are.
     pub fn words(&self, text: &str) -> String {
-        let text = PHRASES.iter().fold(text.to_owned(), |text, (phrase, words)| {
-            text.replace(phrase, words)
-        });
+        if let Some(name) = self.part(text).filter(|_| !text.contains(' ')) {
+            return name;
+        }
+        let (message, output) = text.split_at(start_of_output(text));
         let mut said: Vec<String> = Vec::new();
-        let mut is_command = false;
-        for token in text.split(' ') {
-            let rest = token.trim_start_matches(['(', '"', '`']);
-            let word = rest.trim_end_matches([')', '"', '`', ',', '.', ':', ';', '?']);
+        let (mut is_command, mut is_quoted) = (false, false);
+        let mut tokens = message.split(' ').peekable();
+        while let Some(token) = tokens.next() {
+            let rest = token.trim_start_matches('(');
+            let word = rest.trim_end_matches([')', ',', '.', ':', ';', '?']);
             let word = word.strip_suffix("'s").unwrap_or(word);
             let (open, close) = (&token[..token.len() - rest.len()], &rest[word.len()..]);
-            if is_command || ["bramble", "docker"].contains(&word) {
+            if is_quoted || token.contains(QUOTES) {
+                is_quoted ^= token.matches(QUOTES).count() % 2 == 1;
+                said.push(token.to_owned());
+            } else if is_command || ["bramble", "docker"].contains(&word) {
                 is_command = close.is_empty();
                 said.push(token.to_owned());
-            } else if is_digest(word)
-                && let Some(noun) = said.pop_if(|last| ["image", "image,"].contains(&last.as_str()))
-            {
-                let article = if said.last().is_some_and(|last| last == "to") {
-                    "another "
-                } else {
-                    ""
-                };
-                said.push(format!("{article}{}{close}", noun.trim_end_matches(',')));
-            } else if token != "task:" {
+            } else if token != "task:" || tokens.peek() != Some(&"non-zero") {
                 let before = said.last().map(|last| last.to_lowercase()).unwrap_or_default();
                 let word = match self.name(word, &before) {
                     Some(name) => {
                         drop_noun(&mut said);
                         name
                     }
-                    None if self.has_app(word) => word.to_owned(),
                     None => plain(word, &said).to_owned(),
                 };
                 said.push(format!("{open}{word}{close}"));
             }
         }
-        said.join(" ")
+        said.join(" ") + output
     }
 
     /// The owner's name, if the word names an app or one of its parts.
     fn name(&self, word: &str, before: &str) -> Option<String> {
+        // Advice for a compose file needs Docker's name.
+        if ["name:", "mount"].contains(&before) {
+            return None;
+        }
         if let Some((board, volume)) = word.split_once('/')
             && self.boards.iter().any(|known| known == board)
         {
@@ -77,9 +90,28 @@ impl Names {
                 || self.origins.contains_key(name)
                 || before == "app" && self.title(name) != name
         };
+        // A file may be named like a part: `gitea_dump`.
+        let is_part = name != word
+            || NOUNS.contains(&before)
+            || self.members.contains_key(name)
+            || self.volumes.contains(name);
         self.part(name)
+            .filter(|_| is_part)
             .or_else(|| (means_app && is_app()).then(|| self.title(name).to_owned()))
     }
+}
+
+/// The position at which the cluster's own words end.
+fn start_of_output(text: &str) -> usize {
+    let is_before_output = |head: &str| {
+        let head = head.strip_suffix(" s").unwrap_or(head);
+        let head = head.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == ' ');
+        BEFORE_OUTPUT.iter().any(|phrase| head.ends_with(*phrase))
+    };
+    let mut colons = text.match_indices(": ").map(|(at, _)| at);
+    colons
+        .find(|at| is_before_output(&text[..*at]))
+        .unwrap_or(text.len())
 }
 
 /// Removes a phrase such as "the replicated volume" from the end.
@@ -98,7 +130,7 @@ fn drop_noun(said: &mut Vec<String>) {
 fn service_of_task(word: &str) -> Option<&str> {
     let (service, rest) = word.split_once('.')?;
     let (_, id) = rest.split_once('.')?;
-    (id.len() == ID_LENGTH).then_some(service)
+    (id.len() == ID_LENGTH && id.bytes().all(|byte| byte.is_ascii_alphanumeric())).then_some(service)
 }
 
 fn is_digest(text: &str) -> bool {
@@ -109,7 +141,13 @@ fn is_digest(text: &str) -> bool {
 /// A word without the scheduler's terms and without a digest. `said`: the words before it.
 fn plain<'a>(word: &'a str, said: &[String]) -> &'a str {
     let back = |count: usize| said.iter().nth_back(count).map_or("", String::as_str);
+    let is_term = || BEFORE_TASK.contains(&back(0).to_lowercase().as_str()) || back(0).parse::<u32>().is_ok();
+    let is_update = || {
+        said.iter()
+            .any(|earlier| earlier.to_lowercase().starts_with("update"))
+    };
     match (word, word.split_once('@')) {
+        ("task" | "tasks", _) if !is_term() => word,
         ("tasks", _) if ["accept", "accepts", "new"].contains(&back(0)) => "apps",
         ("tasks", _) => "programs",
         ("task", _) => "program",
@@ -117,8 +155,8 @@ fn plain<'a>(word: &'a str, said: &[String]) -> &'a str {
             true => "another build",
             false => image,
         },
-        _ if back(0) == "to" && is_digest(word) => "another version",
-        _ if word.starts_with("sha256:") && is_digest(word) => "…",
+        _ if back(0) == "to" && is_digest(word) && is_update() => "another version",
+        _ if ["image", "→"].contains(&back(0)) && word.starts_with("sha256:") && is_digest(word) => "…",
         _ => word,
     }
 }
@@ -141,6 +179,7 @@ mod tests {
             members: members
                 .map(|(name, app)| (name.to_owned(), app.to_owned()))
                 .into(),
+            volumes: ["gitea_data", "my_blog_old_posts"].map(str::to_owned).into(),
             boards: vec!["home-1".to_owned()],
             ..Names::default()
         }
@@ -152,7 +191,7 @@ mod tests {
             ("gitea_gitea", "Gitea"),
             ("home-1/gitea_data", "Gitea's data on home-1"),
             ("service gitea_db", "Gitea's db"),
-            ("my_blog_web, my_blog_old_posts", "my_blog, my_blog's old posts"),
+            ("my_blog_web, my_blog_old_posts", "my_blog, my_blog's old_posts"),
             ("container shop-db-1", "shop's db"),
             (
                 "restore the replicated volume gitea_data.",
@@ -207,6 +246,14 @@ mod tests {
             "gitea_runner",
             "volume tasks_old",
             "back up tasks",
+            "task",
+            "task: port 80 is open",
+            "put back gitea_dump to 202701011200",
+            "database \"gitea_db\" lacks `a task of gitea`",
+            "The health check fails: no task in gitea_db.",
+            "it ended with code 1: the service gitea_db has no tasks",
+            "it was killed after 60 s: dump of gitea",
+            "set name: gitea_data",
             "mail to ann@example.org",
             " é_  _ \"\" (",
             "",
