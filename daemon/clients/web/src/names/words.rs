@@ -42,10 +42,12 @@ impl Names {
             return name;
         }
         let (message, output) = text.split_at(start_of_output(text));
+        let message = PHRASES.iter().fold(message.to_owned(), |text, (phrase, words)| {
+            text.replace(phrase, words)
+        });
         let mut said: Vec<String> = Vec::new();
         let (mut is_command, mut is_quoted) = (false, false);
-        let mut tokens = message.split(' ').peekable();
-        while let Some(token) = tokens.next() {
+        for token in message.split(' ') {
             let rest = token.trim_start_matches('(');
             let word = rest.trim_end_matches([')', ',', '.', ':', ';', '?']);
             let word = word.strip_suffix("'s").unwrap_or(word);
@@ -56,7 +58,16 @@ impl Names {
             } else if is_command || ["bramble", "docker"].contains(&word) {
                 is_command = close.is_empty();
                 said.push(token.to_owned());
-            } else if token != "task:" || tokens.peek() != Some(&"non-zero") {
+            } else if is_digest(word)
+                && let Some(noun) = said.pop_if(|last| ["image", "image,"].contains(&last.as_str()))
+            {
+                let article = if said.last().is_some_and(|last| last == "to") {
+                    "another "
+                } else {
+                    ""
+                };
+                said.push(format!("{article}{}{close}", noun.trim_end_matches(',')));
+            } else {
                 let before = said.last().map(|last| last.to_lowercase()).unwrap_or_default();
                 let word = match self.name(word, &before) {
                     Some(name) => {
@@ -156,7 +167,7 @@ fn plain<'a>(word: &'a str, said: &[String]) -> &'a str {
             false => image,
         },
         _ if back(0) == "to" && is_digest(word) && is_update() => "another version",
-        _ if ["image", "→"].contains(&back(0)) && word.starts_with("sha256:") && is_digest(word) => "…",
+        _ if back(0) == "→" && word.starts_with("sha256:") && is_digest(word) => "…",
         _ => word,
     }
 }
