@@ -32,6 +32,8 @@ with zipfile.ZipFile(sys.stdout.buffer, "w", zipfile.ZIP_DEFLATED) as archive:
         with archive.open(path, "w", force_zip64=index % 2 == 1) as file:
             file.write(open(path, "rb").read())
 ' | cat >store"#;
+/// Each script with the program that it needs.
+const PACKERS: [(&str, &str); 3] = [("tar", TAR), ("git", GIT_ZIP), ("python3", STREAMED_ZIP)];
 
 /// Serves a folder's files, with the content of the file `etag` as their ETag. `/private?URL` takes a token, and redirects.
 fn answer(folder: &Path, uri: &Uri, headers: &HeaderMap) -> Response {
@@ -130,7 +132,10 @@ impl Board {
 
 #[tokio::test]
 async fn every_kind_of_archive_yields_the_apps_that_can_run() {
-    for pack in [TAR, GIT_ZIP, STREAMED_ZIP] {
+    for (program, pack) in PACKERS {
+        if verdict::skip_without(&[(program, program)]) {
+            continue;
+        }
         let mut board = Board::with_store("mine", "store").await;
         board.fetch(pack).await.unwrap();
         assert_eq!(board.found("", 0), ["mine/notes", "mine/wiki"]);
@@ -149,6 +154,9 @@ async fn every_kind_of_archive_yields_the_apps_that_can_run() {
 
 #[tokio::test]
 async fn a_bad_archive_leaves_the_previous_copy() {
+    if verdict::skip_without(&[("git", "git")]) {
+        return;
+    }
     let mut board = Board::with_store("mine", "store").await;
     board.fetch(TAR).await.unwrap();
     let half_of_zip = format!("{GIT_ZIP}; truncate -s 400 store");
@@ -226,6 +234,9 @@ async fn a_token_does_not_follow_a_redirect_to_another_server() {
 
 #[tokio::test]
 async fn the_own_catalog_must_be_signed_and_never_gets_older() {
+    if verdict::skip_without(&[("openssl", "openssl")]) {
+        return;
+    }
     let mut board = Board::with_store(OWN_STORE, "bramble-catalog.tar.gz").await;
     board.run(
         "mkdir -p etc/bramble; for key in other own; do openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 \
