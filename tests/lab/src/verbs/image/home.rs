@@ -188,7 +188,8 @@ fn is_whole(leader: &Machine) -> Result<()> {
         &format!("{SQL} 'SELECT sum(number) FROM orders'"),
         "500500",
     )?;
-    prints(leader, &request(), "shop")
+    // Bramble's own pages at port 80 may name the app too.
+    prints(leader, &format!("{} | grep -x shop", request()), "shop")
 }
 
 /// Runs a command in a slot's boot partition.
