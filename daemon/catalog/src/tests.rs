@@ -152,6 +152,42 @@ async fn every_kind_of_archive_yields_the_apps_that_can_run() {
     }
 }
 
+/// The contents of an archive's files; none if the archive is refused.
+fn contents(archive: &[u8]) -> Option<Vec<Vec<u8>>> {
+    let mut all = Vec::new();
+    let outcome = crate::archive::read(archive, &mut |_, file| {
+        let mut content = Vec::new();
+        std::io::copy(file, &mut content)?;
+        all.push(content);
+        Ok(())
+    });
+    outcome.is_ok().then_some(all)
+}
+
+#[tokio::test]
+async fn a_damaged_archive_never_yields_other_contents() {
+    for (program, pack) in PACKERS {
+        if verdict::skip_without(&[(program, program)]) {
+            continue;
+        }
+        let board = Board::with_store("mine", "store").await;
+        board.run(&format!("rm apps/*.svg apps/*.yaml; {pack}"));
+        let archive = fs::read(board.folder.path().join("store")).unwrap();
+        let expected = contents(&archive).unwrap();
+        for at in 0..archive.len() {
+            let mut changed = archive.clone();
+            changed[at] ^= 0x91;
+            for found in [&changed[..], &archive[..at]].into_iter().filter_map(contents) {
+                // A zip header has no checksum, so a wrong length can skip a whole file.
+                assert!(
+                    found.iter().all(|file| expected.contains(file)),
+                    "{program}, byte {at}"
+                );
+            }
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_bad_archive_leaves_the_previous_copy() {
     if verdict::skip_without(&[("git", "git")]) {

@@ -217,3 +217,29 @@ fn keys_of_the_wrong_type_cause_no_panic() {
         }
     }
 }
+
+#[test]
+fn a_file_with_a_stray_character_is_converted_or_skipped() {
+    let file = "services:
+  web:
+    image: notes:1
+    environment: ['DB_PASSWORD=secret', 'URL=db://me:secret@db:5/${A:-$AppID}']
+    ports: ['81:80/tcp']
+    volumes: ['/DATA/AppData/$AppID/a:/a:ro']
+    devices: ['/dev/dri:/dev/dri']
+x-casaos: { port_map: '81', index: /in, description: { en_us: '**A** [b](c) <i>' } }";
+    let mut converted = 0;
+    for at in 0..file.len() {
+        for stray in ["é", "$", ":"] {
+            let changed = format!("{}{stray}{}", &file[..at], &file[at + 1..]);
+            if let Ok(entry) = read("Notes", &changed) {
+                assert!(
+                    yaml::parse(&entry.file).is_ok_and(|file| file["services"].is_object()),
+                    "{changed}"
+                );
+                converted += 1;
+            }
+        }
+    }
+    assert!(converted > file.len(), "only {converted} files were converted");
+}

@@ -282,6 +282,22 @@ mod tests {
     }
 
     #[test]
+    fn any_short_value_is_read_or_refused_at_one_of_its_lines() {
+        const PIECES: [&str; 11] = ["\"", "'", "\\", "\\0", "$", "${B:-", "${B?", "{", "}", "é", "\n"];
+        for number in 0..PIECES.len().pow(4) {
+            let value = [0, 1, 2, 3].map(|place| PIECES[number / PIECES.len().pow(place) % PIECES.len()]);
+            let text = format!("A={}", value.concat());
+            match parse(&text, Format::Compose) {
+                Ok(all) => assert!(
+                    text[2..].starts_with(all[0].written.as_deref().unwrap()),
+                    "{text}"
+                ),
+                Err(problem) => assert!(problem.line.unwrap() <= text.lines().count(), "{text}"),
+            }
+        }
+    }
+
+    #[test]
     fn encodings_and_line_ends_do_not_change_the_values() {
         let text = "# note\nA=é\nB=\"2\"\n";
         let marked = format!("\u{feff}{text}");
