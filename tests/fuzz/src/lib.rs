@@ -5,12 +5,14 @@
 
 pub mod announcement;
 pub mod any_case;
+pub mod archive;
 pub mod card;
 pub mod constraint;
 pub mod dns;
 pub mod image_name;
 pub mod mdns_answer;
 pub mod move_stream;
+mod sandbox;
 pub mod template;
 
 #[cfg(test)]

@@ -3,11 +3,9 @@
 //! Few mutations of a real stream get past the lengths of its frames. So the input has a frame on each line: the kind, a space and the
 //! body. `@` stands for the absolute path of a folder beside the volume. A line of an unknown kind goes into the stream as it is.
 
-mod sandbox;
-
+use crate::sandbox::{Sandbox, contents};
 use backup::Report;
 use backup::copy::{Known, receive, send};
-use sandbox::{Sandbox, contents};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 

@@ -47,6 +47,7 @@ macro_rules! targets {
 targets! {
     announcement: announcements_are_bounded_and_come_back,
     any_case: the_case_of_json_names_makes_no_difference,
+    archive: an_archive_stays_inside_its_volume,
     card: any_card_is_read_and_written_again,
     constraint: constraints_follow_their_grammar,
     dns: any_dns_message_gets_a_well_formed_reply_or_none,

@@ -261,6 +261,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "discovery",
             "dns",
             "exec",
+            "fsutil",
             "model",
             "resolver",
             "spec",

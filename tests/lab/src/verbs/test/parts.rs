@@ -911,6 +911,7 @@ pub const SECOND_TIER: &[&Part] = &[
         needs: &[],
         paths: &[&[
             "tests/fuzz",
+            "daemon/fsutil",
             "daemon/spec",
             "daemon/hardware/card",
             "daemon/network/discovery",
