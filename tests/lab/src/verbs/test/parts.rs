@@ -906,7 +906,7 @@ pub const SECOND_TIER: &[&Part] = &[
     },
     &Part {
         name: "fuzz",
-        covers: "Every parser of outside input under libFuzzer",
+        covers: "Parsers of outside input under libFuzzer",
         minutes: 11,
         needs: &[],
         paths: &[&[
