@@ -289,6 +289,9 @@ fn installed(package: &str) -> bool {
 }
 
 fn install(packages: &[&str]) -> Result<()> {
+    // Tests run side by side, and apt fails instead of waiting for its own locks.
+    let turn = fs::File::open("/etc/apt").context("cannot open /etc/apt: the lab needs Debian")?;
+    turn.lock()?;
     // These packages bring services that would start at once where a service manager runs.
     let _quiet = NoServices::declare()?;
     let attempt = || run(apt(&["install", "--yes", "--no-install-recommends"]).args(packages)).ok();
