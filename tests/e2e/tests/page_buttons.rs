@@ -92,12 +92,12 @@ fn a_test_mail_arrives(lab: &Lab, browser: &mut Browser, inboxes: &Inboxes<'_>) 
             ("secret", "wrong"),
         ],
     )?;
-    browser.click("#mail [value=mail]")?;
+    browser.click("#mail button[value=mail]")?;
     page::mistake(browser, "secret", "the server refused the login")?;
     inspect(browser, "mail-refused")?;
     // The other fields have kept their text.
     fill(browser, "#mail", &[("secret", PASSWORD)])?;
-    browser.click("#mail [value=mail]")?;
+    browser.click("#mail button[value=mail]")?;
     browser.sees("A test was sent to mail")?;
     let count = inboxes.mails()?.len();
     ensure!(count > 0, "no mail has arrived");

@@ -13,7 +13,7 @@ use crate::place::{escape, file_link, link};
 use crate::view::View;
 use management::api;
 use maud::{Markup, html};
-use model::{FileEntry, FileKind, FileListing, file_path};
+use model::{FileEntry, FileKind, FileListing};
 use workflows::files::Place;
 
 pub(super) const TO: &str = "/act/files";
