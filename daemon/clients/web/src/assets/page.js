@@ -15,8 +15,8 @@ import { closest, one } from "./elements.js";
 import { address, isBusy, leave, page, show } from "./place.js";
 import { Refusal, SESSION, ask, reason } from "./requests.js";
 
-/** Longer than the board waits for a change, in milliseconds. */
-const TIMEOUT = 12_000;
+/** Longer than the board waits for a change, in seconds. */
+const TIMEOUT = 12;
 const ENDED = "Your session has ended.";
 
 const entrance = one(document, "#entrance", HTMLElement);
@@ -80,7 +80,12 @@ async function follow() {
 function limit(signal) {
     const request = new AbortController();
     signal.addEventListener("abort", () => request.abort());
-    setTimeout(() => request.abort(), TIMEOUT);
+    // Second by second: the time for which a busy tab could not read the answer is not the board's fault.
+    const countDown = (/** @type {number} */ left) => {
+        if (left > 0) setTimeout(countDown, 1000, left - 1);
+        else request.abort();
+    };
+    countDown(TIMEOUT);
     return request.signal;
 }
 
