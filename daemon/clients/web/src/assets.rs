@@ -23,6 +23,7 @@ const STYLES: &str = concat!(
     include_str!("assets/styles/readings.css"),
     include_str!("assets/styles/cluster.css"),
     include_str!("assets/styles/launcher.css"),
+    include_str!("assets/styles/app.css"),
     include_str!("assets/styles/entrance.css"),
     include_str!("assets/styles/code.css"),
     include_str!("assets/styles/files.css"),

@@ -2,7 +2,7 @@
 
 use super::forms::Target;
 use super::parts::{head, tabs};
-use super::{app_data, apps, catalog, conditions, file, member, trust, usage, whole_app};
+use super::{app_data, apps, catalog, conditions, file, icon, member, trust, usage, whole_app};
 use crate::app::{App, Object};
 use crate::place::link;
 use crate::tasks;
@@ -49,8 +49,17 @@ pub(super) fn place(view: &View<'_>, app: Option<&App<'_>>, name: &str, rest: &[
         shown.push(("settings", "Settings"));
     }
     let (level, state) = app.state();
+    let boards = app.boards(view.state);
+    let beside = html! {
+        (icon::app(view, name))
+        div.standing {
+            (super::sleep::state_in(view, name, level, &state))
+            @if !boards.is_empty() { p.quiet { "on " (boards.join(", ")) } }
+        }
+        (apps::open(view, app))
+    };
     Some(html! {
-        (head(view.title(name), above, html! { (super::sleep::state_in(view, name, level, &state)) (apps::open(view, app)) }))
+        (head(view.title(name), above, beside))
         (tabs("App", &["apps", name], &shown, tab))
         (content)
     })

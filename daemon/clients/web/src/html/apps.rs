@@ -41,6 +41,12 @@ pub(super) fn list(view: &View<'_>, apps: &[App<'_>]) -> Markup {
         condition.kind == ConditionKind::TasksFailing
             && rows.any(|row| row.id == condition.subject.id && row.remedy.is_some())
     };
+    // Apps with a note come first, and among them those that need a remedy.
+    let mut ordered: Vec<&App<'_>> = apps.iter().collect();
+    ordered.sort_by_key(|app| {
+        let noted = app.members.iter().filter(|member| !member.row.notes.is_empty());
+        std::cmp::Reverse(noted.map(|member| member.row.remedy.is_some()).max())
+    });
     let beside = html! {
         @if apps.len() >= MANY { input #search type="search" aria-label="Search the apps" placeholder="Search" autocapitalize="none"; }
         @if view.may_deploy() { a.button.first href="#/add" { "Add an app" } }
@@ -51,7 +57,7 @@ pub(super) fn list(view: &View<'_>, apps: &[App<'_>]) -> Markup {
         (head("Apps", None, beside))
         @if apps.is_empty() { (suggestions(view)) } @else {
             ul.launcher #apps {
-                @for app in apps { (tile(view, app, statuses.iter().find(|status| status.app.name == app.name), &used)) }
+                @for app in ordered { (tile(view, app, statuses.iter().find(|status| status.app.name == app.name), &used)) }
             }
             p.none #no-match { "No app matches." }
         }

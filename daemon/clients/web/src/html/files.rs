@@ -149,7 +149,7 @@ impl Spot<'_> {
                 label.tick { input type="checkbox"; "Replace files" }
             }
             @if !search.is_empty() || listing.entries.len() >= MANY {
-                (target.line("find", &input("Search this folder", "search").kind("search").value(search), ("search", "Search")))
+                (target.line("find", &input("Search this folder", "search").kind("search").example("Name").value(search), ("search", "Search")))
             }
             @if listing.entries.is_empty() {
                 p.none { @if !search.is_empty() { "No name matches." } @else if !after.is_empty() { "This folder has no further files." } @else { "This folder is empty. Drop files or folders here." } }

@@ -15,7 +15,10 @@ const IDLE_TIMES: [u32; 5] = [300, SleepLabel::DEFAULT_SECONDS, 3600, 4 * 3600, 
 /// The state of an app or of one of its services. Sleeping tasks count as running, so only the app's status tells them apart.
 pub(super) fn state(status: Option<&AppStatus>, level: Level, text: &str) -> Markup {
     let is_asleep = level == Level::Well && status.is_some_and(AppStatus::is_asleep);
-    parts::state(level, if is_asleep { "sleeping" } else { text })
+    match is_asleep {
+        true => parts::state(Level::Quiet, "sleeping"),
+        false => parts::state(level, text),
+    }
 }
 
 /// The same for an app whose status is not at hand.

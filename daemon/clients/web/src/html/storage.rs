@@ -3,7 +3,7 @@
 use super::forms::Target;
 use super::parts::{self, head, joined, section};
 use super::volume::{self, Listed};
-use super::{activity, boards, conditions, discard, full};
+use super::{activity, boards, conditions, discard, full, icon};
 use crate::app::App;
 use crate::boards::{Level, size};
 use crate::order;
@@ -38,6 +38,7 @@ fn volumes(view: &View<'_>, apps: &[App<'_>]) -> Markup {
         let users = titles.join(", ");
         html! {
             li.row {
+                @if let Some(app) = one.users(apps).into_iter().next() { (icon::app(view, app)) } @else { span.icon {} }
                 div {
                     h3 { a.name href=(link(&["storage", &one.volume.name])) { (view.words(&one.volume.name)) } }
                     p.quiet { (joined(&[if users.is_empty() { "not in use" } else { &users }, &one.place()])) }
