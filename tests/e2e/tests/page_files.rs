@@ -188,7 +188,7 @@ fn large_uploads_take_little_memory(lab: &Lab, browser: &mut Browser, volume: &P
         let now = memory();
         growth = [0, 1].map(|at| growth[at].max(now[at].saturating_sub(before[at])));
         let said = browser
-            .value("document.querySelector('#uploads').innerText")?
+            .value("document.querySelector('#uploads:not([hidden])')?.innerText ?? ''")?
             .to_string();
         if !is_interrupted && said.contains(", 9") && !said.contains(", 9 %") {
             is_interrupted = true;

@@ -5,7 +5,8 @@
 use super::Names;
 
 /// The scheduler's phrases, and the owner's.
-const PHRASES: [(&str, &str); 5] = [
+const PHRASES: [(&str, &str); 6] = [
+    ("by the socket of ", "by a command on "),
     ("data partition", "card"),
     ("; no new tasks", ""),
     ("task: non-zero exit", "the program ended with an error"),

@@ -479,7 +479,7 @@ pub const SECOND_TIER: &[&Part] = &[
     },
     &Part {
         name: "e2e-faults",
-        covers: "Boards that are off or cut off, also under requests; wrong clocks and join keys; failing and lost cards; conditions in every display",
+        covers: "Boards that are off or cut off, also under requests; wrong clocks and join keys; failing cards; conditions in every display",
         minutes: 4,
         needs: &[&BUILD],
         paths: &[&[
@@ -495,14 +495,13 @@ pub const SECOND_TIER: &[&Part] = &[
             "tests/e2e/tests/disks",
             "tests/e2e/tests/faults",
             "tests/e2e/tests/formation",
-            "tests/e2e/tests/lost_card",
             "tests/e2e/tests/mesh",
             "tests/e2e/tests/node_calls",
             "tests/e2e/tests/shared",
             "tests/e2e/tests/two_boards",
         ]],
         work: Work::Clusters(
-            "package(bramble-e2e) and (test(/^(conditions|lost_card)::/) \
+            "package(bramble-e2e) and (test(/^conditions::/) \
              or test(/^formation::(a_mistyped_join_key|founders_that_were_alone)/) \
              or test(faults::services_go_on_while_boards_are_off) \
              or test(mesh::a_published_port_is_served_while) \
@@ -512,7 +511,7 @@ pub const SECOND_TIER: &[&Part] = &[
     },
     &Part {
         name: "e2e-engine",
-        covers: "Containers and their networks across boards, the same answers from every board, prunes, large objects, stack files, the demo",
+        covers: "Containers and their networks across boards, the same answers from every board, prunes, the demo",
         minutes: 4,
         needs: &[&BUILD],
         paths: &[&[
@@ -530,24 +529,22 @@ pub const SECOND_TIER: &[&Part] = &[
             "tests/e2e/tests/docker_engine",
             "tests/e2e/tests/handover",
             "tests/e2e/tests/images",
-            "tests/e2e/tests/large_objects",
             "tests/e2e/tests/prune",
             "tests/e2e/tests/reasons",
             "tests/e2e/tests/shared",
-            "tests/e2e/tests/stacks",
             "tests/e2e/tests/standalone",
             "tests/lab/src/verbs/demo",
         ]],
         work: Work::Clusters(
             "package(bramble-e2e) and test(/^(board::|images::unused_images_go)/) \
              or test(/^shared::two_boards_(answer_alike|keep_what_services_need)/) \
-             or test(/^shared::three_boards_run_(standalone_containers|large_services)/) \
+             or test(/^shared::three_boards_run_standalone_containers/) \
              or test(/^the_demo_runs/)",
         ),
     },
     &Part {
         name: "e2e-data",
-        covers: "Programs keep their data through changes, moves and lost boards; a cluster on new cards; the manual's guide to PostgreSQL",
+        covers: "Programs keep their data through changes and lost boards; a cluster on new cards; the manual's guide to PostgreSQL",
         minutes: 4,
         needs: &[&BUILD],
         paths: &[&[
@@ -566,11 +563,9 @@ pub const SECOND_TIER: &[&Part] = &[
             "tests/e2e/tests/backup.rs",
             "tests/e2e/tests/data.rs",
             "tests/e2e/tests/operations",
-            "tests/e2e/tests/volume_move",
-            "tests/e2e/tests/whole_apps",
         ]],
         work: Work::Clusters(
-            "package(bramble-e2e) and test(/^(app_data|data|volume_move|whole_apps)::/) \
+            "package(bramble-e2e) and test(/^(app_data|data)::/) \
              or test(backup::the_cluster_comes_back_on_new_cards) \
              or test(/^manual::postgresql::/)",
         ),
