@@ -86,7 +86,7 @@ fn on_the_page(lab: &Lab, browser: &mut Browser, volume: &Path, saved: &str) -> 
     browser.sees("This has no backup")?;
     page::go(browser, "/files/photos/%2Falbum")?;
     browser.click("#remove [value=remove]")?;
-    browser.sees("lacks 1 of these 3 files as they are now: day/3.jpg.")?;
+    browser.sees("lacks 1 of these 3 files as they are now: album/day/3.jpg.")?;
 
     page::go(browser, "/backups/volume/photos")?;
     browser.click("[aria-label='Put back album']")?;
