@@ -97,7 +97,8 @@ fn half_restored_apps_and_settings_are_mended_while_a_backup_runs() -> Result<()
     })?;
     lab.part("a start on mixed data", || {
         photos.press(lab, browser, "start-mixed")?;
-        condition(lab, project.board, "restore-unfinished", false)
+        condition(lab, project.board, "restore-unfinished", false)?;
+        has_note(project, "photos_web", "saved")
     })?;
     backup.finish()?;
     page::has_no_complaints(browser)

@@ -156,6 +156,26 @@ fn a_swap_that_fails_is_retried_also_after_the_operations_end() {
 }
 
 #[test]
+fn the_owners_remedies_end_the_backoff_of_a_failed_swap() {
+    let remedies: [fn(&mut Home); 2] = [
+        |home| drop(home.start(&home.last_restore().unwrap()).unwrap()),
+        |home| home.wish(AppWish::StartMixed).unwrap(),
+    ];
+    for remedy in remedies {
+        let home = &mut divided_home();
+        home.simulated.disks.refuses_swaps = true;
+        let id = until_last_seal(home);
+        home.pass(330);
+        home.simulated.disks.refuses_swaps = false;
+        remedy(home);
+        home.pass(20);
+        assert_eq!(home.operation(&id).status.state, OperationState::Done);
+        home.until_running();
+        home.check_one_moment();
+    }
+}
+
+#[test]
 fn the_only_volume_of_an_app_is_swapped_before_its_task_may_start() {
     let home = &mut divided_home();
     let Some(OperationSpec::RestoreApp(mut restore)) = home.last_restore() else {

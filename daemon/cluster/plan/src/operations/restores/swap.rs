@@ -15,6 +15,8 @@ use std::time::Duration;
 
 /// Between the attempts at a swap that fails. After a power cut, for example, a board may answer before its USB disk does.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(600));
+/// The longest backoff while the app is meant to run.
+const MAX_DELAY_OF_START: Duration = Duration::from_secs(15);
 /// After so many retries, about two minutes, the operation is incomplete.
 const PATIENT_RETRIES: u32 = 5;
 /// About a day's worth.
@@ -154,7 +156,7 @@ pub(in crate::operations) fn awaits_retry(draft: &mut Draft<'_>, operation: &mut
     let has_failed = is_unfinished(operation)
         && status.state.is_committed()
         && status.error_kind == Some(FailureKind::Step);
-    let delay = SignedDuration::try_from(BACKOFF.nth(status.retries)).unwrap_or_default();
+    let delay = SignedDuration::try_from(retry_delay(draft, operation)).unwrap_or_default();
     let retry = draft.deadline(operation.phase_start(), delay);
     let Some(retry) = retry.filter(|_| has_failed && status.step.is_none() && !status.remaining.is_empty())
     else {
@@ -165,6 +167,23 @@ pub(in crate::operations) fn awaits_retry(draft: &mut Draft<'_>, operation: &mut
         operation.status.state = OperationState::Incomplete;
     }
     true
+}
+
+/// The backoff, unless the owner has repeated the restore or started the app anyway: the volumes stay sealed until the swap.
+fn retry_delay(draft: &Draft<'_>, operation: &Operation) -> Duration {
+    let volumes = || remaining(operation).iter().map(|left| &left.volume);
+    let is_needed = |volume: &String| {
+        let mut others = draft.operations();
+        others.any(|other| other.meta.created_at > operation.phase_start() && other.locks(volume))
+    };
+    let backoff = BACKOFF.nth(operation.status.retries);
+    if volumes().any(is_needed) {
+        Duration::ZERO
+    } else if volumes().all(|volume| unfinished_restores::app_of(draft, volume).is_none()) {
+        backoff.min(MAX_DELAY_OF_START)
+    } else {
+        backoff
+    }
 }
 
 /// True while a committed restore waits for a board that has yet to swap. After that wait the operation ends as incomplete.
