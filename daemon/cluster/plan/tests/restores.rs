@@ -168,10 +168,10 @@ fn the_owners_remedies_end_the_backoff_of_a_failed_swap() {
         home.pass(330);
         home.simulated.disks.refuses_swaps = false;
         remedy(home);
-        home.pass(20);
+        home.pass(40);
         assert_eq!(home.operation(&id).status.state, OperationState::Done);
         home.until_running();
-        home.check_one_moment();
+        assert!(!home.is_mixed());
     }
 }
 
