@@ -209,6 +209,7 @@ jobs:
           PRERELEASE: ${{ needs.last.outputs.prerelease-reason != '' }}
           NOTES: ${{ needs.last.outputs.prerelease-reason }}
         run: |
-          page=$GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/daemon/docs/releases.md
+          notes=daemon/docs/releases.md
+          page=$GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/$notes
           gh release create "$GITHUB_REF_NAME" files/* --verify-tag --prerelease="$PRERELEASE" \
             --title "Bramble ${GITHUB_REF_NAME#v}" --notes "$NOTES Read [what is new, and how to update]($page)." --generate-notes

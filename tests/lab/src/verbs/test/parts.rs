@@ -55,7 +55,7 @@ pub const BUILD: Part = first_tier(
 pub const VERIFY: Part = first_tier(
     "verify",
     "Format, lints, workflows and imports",
-    30,
+    25,
     &[],
     Work::BuiltIn,
 );
@@ -69,7 +69,7 @@ pub const UNIT: Part = first_tier(
 pub const E2E: Part = first_tier(
     "e2e",
     "Whole clusters and networks, the manual's commands, the stored state of every release",
-    23,
+    14,
     &[&BUILD],
     Work::BuiltIn,
 );
@@ -146,7 +146,7 @@ pub const VM: Part = Part {
 const IMAGE_BUILD: Part = Part {
     name: "image-build",
     covers: "The release daemon for aarch64 and an image with it, checked without starting it",
-    minutes: 16,
+    minutes: 40,
     needs: &[&SETUP],
     paths: &[SYSTEM, LIBRARIES, &["cross"]],
     work: Work::Commands(&[
@@ -434,7 +434,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-page",
         covers: "The page's first minutes and bad days, large uploads, copies from exFAT and NTFS",
-        minutes: 4,
+        minutes: 9,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/web",
