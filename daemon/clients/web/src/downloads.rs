@@ -96,7 +96,7 @@ pub(crate) fn attachment(name: &str, media_type: &'static str, body: Body) -> Re
     (headers, body).into_response()
 }
 
-/// The bytes that a header `Range` asks for; empty if the file has none of them. None if the header is to be ignored.
+/// The byte range of a `Range` header: empty if it is unsatisfiable, and `None` if the header is to be ignored.
 fn requested(header: &str, size: u64) -> Option<Range<u64>> {
     Some(match header.strip_prefix("bytes=")?.split_once('-')? {
         ("", count) => size.saturating_sub(count.parse().ok()?)..size,
