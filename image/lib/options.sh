@@ -157,6 +157,15 @@ read_base() {
     esac
 }
 
+# The later of the commit's time and the daemon's. A new card starts at this time, and the daemon's clock stands still while the
+# board's clock is earlier than the daemon's build (pki::Clock).
+image_time() {
+    local committed built
+    committed=$(git -C "$repository" log -1 --format=%ct 2>/dev/null) || committed=0
+    built=$(stat --dereference --format=%Y "$daemon")
+    echo $((built > committed ? built : committed))
+}
+
 # Sets the paths, the image's name and its timestamp.
 settle_options() {
     local commit
@@ -164,7 +173,7 @@ settle_options() {
     [[ -f $daemon ]] || die "no daemon at $daemon: run cross/build, or use --daemon PATH"
     grep -q AArch64 <(readelf --file-header "$daemon") || die "$daemon is not an arm64 program"
     commit=$(git -C "$repository" log -1 --format='%cd %h' --date=format:%Y%m%d 2>/dev/null) || commit=
-    export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$repository" log -1 --format=%ct 2>/dev/null || echo 1700000000)}
+    export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(image_time)}
     if [[ -z $version ]]; then
         version=$(cargo_version)
         version=${version:-0}${commit:+-${commit/ /-}}

@@ -30,8 +30,10 @@ settle_tree() {
     systemctl --root="$tree" set-default multi-user.target
     # A read-only /etc has nothing to be brought up to date (systemd compares these with /usr's time at each start).
     echo "TIMESTAMP_NSEC=${SOURCE_DATE_EPOCH}000000000" | tee "$tree/etc/.updated" >"$tree/var/.updated"
-    # A Pi has no clock, so systemd starts from this file's time: that of the commit, which make_root gives to all files.
+    # A Pi has no clock, so systemd starts from this file's time, which make_root gives to all files.
     touch --date="@$SOURCE_DATE_EPOCH" "$tree/usr/lib/clock-epoch"
+    # image/bundle takes its time from this copy of the daemon.
+    touch --date="@$SOURCE_DATE_EPOCH" "$tree/usr/bin/bramble"
     # Logins on consoles and on sockets that nobody asked for; partitions found by type.
     rm -f "$tree"/usr/lib/systemd/system-generators/systemd-{getty,ssh,gpt-auto,tpm2,hibernate-resume}-generator
     systemctl --root="$tree" mask --quiet getty-static.service systemd-hostnamed.socket ldconfig.service \
