@@ -52,7 +52,7 @@ pub use manager::Manager;
 pub(crate) use manager::ManagerContext;
 pub use membership::{LocalNode, Promises, context};
 pub use plan::{
-    RecoveryInput, RecoveryWay, RestoringBoard, complete_recovery, place_volumes, prepare_recovery,
+    RecoveryInput, RecoveryWay, RestoringBoard, complete_recovery, is_swap, place_volumes, prepare_recovery,
 };
 pub use server::{generation, services};
 pub use standing::{MAX_REMOVED, standing};

@@ -8,7 +8,7 @@ use executor::{Leader, Reporter, Runner};
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use management::{Action, BackupStep, Operation, OperationSpec, Step, StepEvent, StepOutput, StepRequest};
-use manager::Manager;
+use manager::{Manager, is_swap};
 use model::{Hidden, Node, OperationId, Protocol};
 use node::loop_inputs::Inputs;
 use server::Error;
@@ -101,25 +101,15 @@ impl Leader for LocalLeader {
             .await;
         };
         let events = Box::pin(ask(backend, &node, request)).await?;
-        let is_swap = is_swap_of_app(operation, step);
+        // The planner retries an app's swap itself, and must learn of each failure to warn the owner.
+        let planner_retries =
+            matches!(operation.spec, OperationSpec::RestoreApp(_)) && is_swap(operation, step);
         let events = events.map(move |event| match event {
-            Ok(StepEvent::Interrupted(reason)) if is_swap => Ok(StepEvent::Failed(reason)),
+            Ok(StepEvent::Interrupted(reason)) if planner_retries => Ok(StepEvent::Failed(reason)),
             other => other,
         });
         reporter.follow(&node.description.hostname, events.boxed()).await
     }
-}
-
-/// True of the step that puts an app's restored files in place. The planner retries that step itself, and must learn of each failure to warn the owner.
-fn is_swap_of_app(operation: &Operation, step: &Step) -> bool {
-    let mut unswapped = operation
-        .status
-        .app
-        .iter()
-        .flat_map(|progress| &progress.snapshots);
-    matches!(operation.spec, OperationSpec::RestoreApp(_))
-        && step.action == (Action::Settle { committed: true })
-        && unswapped.any(|snapshot| step.node.as_ref() == Some(&snapshot.node))
 }
 
 /// True if the board performs backup steps by the route for steps. A board on trial may return with protocol 3 at any moment.

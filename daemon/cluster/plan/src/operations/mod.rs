@@ -37,6 +37,7 @@ pub use disaster_recovery::{
 };
 pub(crate) use opening::opens;
 pub use rehearsals::{RehearsalCopy, rehearsal_copy};
+pub use restores::swap::is_swap;
 pub(crate) use updates::update_of_app;
 pub use updates::{
     GuardOptions, Protection, guard_change, image_update, image_updates, join_updates, protection,

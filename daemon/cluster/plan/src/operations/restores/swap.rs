@@ -95,7 +95,7 @@ pub(super) fn commit(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Re
 }
 
 /// True of a clean-up step that puts restored files in place.
-pub(in crate::operations) fn is_swap(operation: &Operation, step: &Step) -> bool {
+pub fn is_swap(operation: &Operation, step: &Step) -> bool {
     step.action == (Action::Settle { committed: true })
         && match operation.spec {
             OperationSpec::Restore(_) => true,
