@@ -17,7 +17,7 @@ Examples:
   bramble disk eject disk-3f2a9c1b        stop its containers, so that it can be unplugged
   bramble disk forget disk-3f2a9c1b       give up a disk that is gone for good
 
-New volumes of a board go to its data disk. To move an existing volume there:
+New volumes of a board go to its data disk, unless that disk has backups. To move a volume to a disk:
   bramble volume move db home-2 --disk disk-3f2a9c1b
 
 A data disk can be plugged into any board of its cluster: its volumes and their services follow it.";
@@ -155,6 +155,10 @@ async fn take_into_use(api_client: &ApiClient, disk: &DataDisk, asked: &Use) -> 
         .find(is_it)
         .context("the disk is gone: see bramble disk ls")?;
     let (name, board, path) = (disk.id(), &disk.board, disk.path.as_deref().unwrap_or_default());
+    if disk.has_backups {
+        println!("{name} is in use on {board}. The disk has backups, so it gets no new volumes.");
+        return Ok(());
+    }
     println!("{name} is in use on {board}, and gets that board's new volumes.");
     println!("  Move a volume there:  bramble volume move VOLUME {board} --disk {name}");
     println!("  Keep backups there:   bramble backup init {board}:{path}/backups");
