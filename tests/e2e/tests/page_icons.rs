@@ -37,7 +37,6 @@ fn icon(width: u32, content: &str) -> String {
 }
 
 #[test]
-#[ignore = "takes a minute: cargo lab test --only e2e-household"]
 fn apps_have_their_own_icons_and_names() -> Result<()> {
     let lab = &Lab::up("page-icons", 1)?;
     let site = &Project::new(lab, lab.board(1))?;

@@ -11,7 +11,6 @@ const SAVE: &str = "[value=save-settings]";
 const SHOP: &str = "services:\n  web:\n    image: nginx:1.10\n  db:\n    image: nginx:1.10\n";
 
 #[test]
-#[ignore = "takes a minute: cargo lab test --only e2e-household"]
 fn an_apps_settings_have_one_save() -> Result<()> {
     let lab = &Lab::up("page-settings", 1)?;
     let browser = &mut page::open(lab, lab.board(1))?;
