@@ -26,7 +26,8 @@ use crate::place::{
     call, datagrams, echo, inside, options, ping, serve, serve_at, within,
 };
 
-const PATIENCE: Duration = Duration::from_secs(30);
+/// A client repeats a dropped SYN after 15, 31 and 63 s. On an emulated processor, the network's restart may miss the earlier attempts.
+const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Boards whose only task is "a", on the first board.
 async fn one_task(place: &place::Place) -> (Boards, Sandbox, Arc<dyn Gates>) {
