@@ -17,18 +17,13 @@ const FIRST_STARTS: u32 = 5;
 const LATER_STARTS: u32 = 4;
 
 pub fn cuts(task: &Task, story: &mut StepReport) -> Result<()> {
-    let usual = first_starts(task, story)?;
-    later_starts(task, story, usual)
+    let usual = later_starts(task, story)?;
+    first_starts(task, story, usual)
 }
 
-/// A first start is measured; then it is cut at even parts of that time: in the initramfs, while the data partition grows, while
+/// Cuts first starts at even parts of their usual time: in the initramfs, while the data partition grows, while
 /// `bramble setup` writes, while the daemon founds its cluster.
-fn first_starts(task: &Task, story: &mut StepReport) -> Result<Duration> {
-    let mut site = Site::new("image-cuts")?;
-    let machine = site.add(&task.image, Hardware::VIRT, &card_of("one", 1))?;
-    machine.power_on()?;
-    let usual = story.step("an undisturbed first start", &machine.log(), || works(machine))?;
-    drop(site);
+fn first_starts(task: &Task, story: &mut StepReport, usual: Duration) -> Result<()> {
     for cut in 1..=FIRST_STARTS {
         let mut site = Site::new("image-cuts")?;
         let machine = site.add(&task.image, Hardware::VIRT, &card_of("one", 1))?;
@@ -37,15 +32,16 @@ fn first_starts(task: &Task, story: &mut StepReport) -> Result<Duration> {
     story.note(format!(
         "{FIRST_STARTS} cuts in a first start: each next start worked"
     ));
-    Ok(usual)
+    Ok(())
 }
 
-fn later_starts(task: &Task, story: &mut StepReport, usual: Duration) -> Result<()> {
+/// Returns the time of the card's first start, which is not cut.
+fn later_starts(task: &Task, story: &mut StepReport) -> Result<Duration> {
     let mut site = Site::new("image-cuts")?;
     let machine = site.add(&task.image, Hardware::VIRT, &card_of("one", 1))?;
     machine.power_on()?;
     let log = machine.log();
-    story.step("a first start", &log, || works(machine))?;
+    let usual = story.step("an undisturbed first start", &log, || works(machine))?;
     story.step("cut as soon as an image is loaded", &log, || {
         load_image(machine)?;
         machine.cut_power()
@@ -64,7 +60,7 @@ fn later_starts(task: &Task, story: &mut StepReport, usual: Duration) -> Result<
     story.note(format!(
         "{LATER_STARTS} cuts in later starts, and as many at work: each next start worked"
     ));
-    Ok(())
+    Ok(usual)
 }
 
 /// Starts, cuts after so long, starts again, and wants a working system.

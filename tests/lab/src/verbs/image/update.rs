@@ -117,11 +117,11 @@ fn goes_back(machine: &Machine, story: &mut StepReport, context: &Path, broken: 
     })
 }
 
-/// The machine has neither a clock nor a time server. Its time began at the image's commit, and the certificate was made just now.
+/// The machine has neither a clock nor a time server. Its time began at the image's timestamp, and the certificate was made just now.
 fn accepts_new_certificate(machine: &Machine, foreign: &Foreign) -> Result<()> {
-    let has_commit_time =
+    let has_image_time =
         "stat -c %y /usr/lib/clock-epoch && date && [ $(date +%s) -ge $(stat -c %Y /usr/lib/clock-epoch) ]";
-    machine.sh(has_commit_time).ok()?;
+    machine.sh(has_image_time).ok()?;
     machine.feed("cat >/tmp/new.pem", &foreign.certificate).ok()?;
     let verify = "cat >/tmp/new.raucb && rauc info --keyring /tmp/new.pem /tmp/new.raucb";
     machine.feed(verify, &foreign.bundle).ok().map(drop)
