@@ -58,7 +58,7 @@ pub(super) fn next_steps(keys: &KeyStatus) -> String {
     });
     format!(
         "{}Next steps (see daemon/docs/guide/access.md#a-card-is-lost):\n\
-         - A manager's card has the backup key. Create a new repository before the next backup: bramble backup init\n\
+         - Managers and the standby have the backup key. Create a new repository before the next backup: bramble backup init\n\
          - Make a backup, because older backups contain the old keys: bramble backup\n\
          - Create new certificates for other computers: bramble context create\n\
          - Change the secrets and passwords that were on the card.",

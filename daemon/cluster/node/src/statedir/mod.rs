@@ -7,12 +7,14 @@
 //! | `tls/`, `lock`, `seal.key` | the node's certificate and keys, which autolock seals | [`crate::lock`], `credentials` |
 //! | `raft/` | a manager's store | the crate `store` |
 //! | `agent/` | the node's tasks | the crate `agent` |
+//! | `containers/`, `volumes/` | containers' own files; local volumes | the crates `runtime` and `volumes` |
+//! | `wireguard.key` | the board's key for encrypted networks | the crate `dataplane` |
 //! | `replicated/` | copies of replicated volumes, and their names | the crate `drbd` |
 //! | `disks/` | the data disks that the board knows | the crate `disks` |
 //! | `disk-id.json`, `transfers/` | the id by which managers tell this card from a new one; journals of moves of volumes | the crate `volumes` |
 //! | `containerd.json` | whether the board uses the machine's containerd or its own | the crate `containerd` |
-//! | `alerts.json` | the targets of alerts, for the time without a leader, and what this board has sent to them | the crate `backend` |
-//! | `removed-images.json` | written by 1af505fb; removed once the store has its entries | the crate `backend` |
+//! | `alerts.json` | the targets of alerts, for the time without a leader, and what this board has sent to them | the crate `controllers` |
+//! | `removed-images.json` | written by 1af505fb; removed once the store has its entries | the crate `controllers` |
 //! | `app-stores/` | a manager's copies of app stores; fetched again if damaged | the crate `catalog` |
 //! | `backup-checkpoint.json` | the volumes that a running backup has saved; ignored if unreadable | the crate `controllers` |
 //! | `history/` | events, conditions, usage figures, and the last log lines | the crate `history` |
