@@ -157,8 +157,8 @@ read_base() {
     esac
 }
 
-# The later of the commit's time and the daemon's. A new card starts at this time, and the daemon's clock stands still while the
-# board's clock is earlier than the daemon's build (pki::Clock).
+# The later of the commit's time and the daemon's. A new card starts at this time, and a clock that is earlier than the daemon's
+# build counts as not set (pki::Clock).
 image_time() {
     local committed built
     committed=$(git -C "$repository" log -1 --format=%ct 2>/dev/null) || committed=0

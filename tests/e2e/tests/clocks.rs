@@ -17,6 +17,22 @@ fn set_all(lab: &Lab, offset: &str) -> Result<()> {
     lab.boards().iter().try_for_each(|board| board.set_clock(offset))
 }
 
+/// A task that ends is replaced after its restart delay.
+fn delays_end(lab: &Lab) -> Result<()> {
+    let board = lab.board(1);
+    docker(
+        board,
+        "service create -d --name brief --restart-delay 2s busybox true",
+    )?;
+    until(
+        lab,
+        board,
+        "service ps brief --format {{.CurrentState}}",
+        |states| states.matches("Complete").count() >= 2,
+    )?;
+    docker(board, "service rm brief").map(drop)
+}
+
 /// The boards have never been on.
 pub fn boards_start_in_1970_and_a_year_ahead(lab: &Lab) -> Result<()> {
     // None has a battery.
@@ -28,6 +44,7 @@ pub fn boards_start_in_1970_and_a_year_ahead(lab: &Lab) -> Result<()> {
         "service create -d --name web --replicas 3 busybox sleep 1000",
     )?;
     settled(lab, lab.board(1), "web", 3)?;
+    delays_end(lab)?;
     docker(
         lab.board(1),
         "service create -d --name named --replicas 0 -l bramble.route=named busybox",

@@ -1,8 +1,9 @@
-//! The time to judge certificates by. Boards without a clock may wake up in 1970, so no time before this build's
+//! The time to judge certificates and to plan by. Boards without a clock may wake up in 1970, so no time before this build's
 //! own is ever believed, and certificates are valid from 1970 on.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+use std::time::Instant;
 
 use jiff::Timestamp;
 use rustls::time_provider::TimeProvider;
@@ -21,6 +22,23 @@ pub fn not_before_build(now: Timestamp) -> Timestamp {
     now.max(build_time())
 }
 
+/// The earliest that real time can be: [`build_time`], and the time that this process has run since.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a test's paused time would overtake the wall clock"
+)]
+fn earliest_time() -> Timestamp {
+    static FIRST_CALL: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let built = build_time();
+    built.checked_add(FIRST_CALL.elapsed()).unwrap_or(built)
+}
+
+/// False for a time that [`Clock::system`] has told in place of a clock that is not set.
+#[must_use]
+pub fn is_set(now: Timestamp) -> bool {
+    now > earliest_time()
+}
+
 /// Tells the time that certificates are judged by, never before [`build_time`].
 #[derive(Clone)]
 pub struct Clock(Arc<dyn Fn() -> Timestamp + Send + Sync>);
@@ -32,10 +50,10 @@ impl Clock {
         Self(Arc::new(tell))
     }
 
-    /// The system's wall clock.
+    /// The system's wall clock. While that clock is not set, the time runs on from the build's, so that the planners' delays still end.
     #[must_use]
     pub fn system() -> Self {
-        Self::new(Timestamp::now)
+        Self::new(|| Timestamp::now().max(earliest_time()))
     }
 
     /// The time now, or the build's if the clock shows an earlier one.

@@ -5,6 +5,7 @@ use crate::releases;
 use model::Timestamp;
 use model::errdefs::Error;
 use model::https::{Certificate, Challenge, KeyedCertificate, Source};
+use pki::clock::is_set;
 use state::{Format, Transaction, View};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -125,11 +126,6 @@ impl Plan {
         edit_certificate(view, &mut self.changes, name, now, &|one| install(one, &issued));
         Ok(())
     }
-}
-
-/// A clock that is earlier than this build shows the build's time (`pki::Clock`).
-fn is_set(now: Timestamp) -> bool {
-    now > pki::build_time()
 }
 
 /// The reason why nothing is issued at present, with advice.
