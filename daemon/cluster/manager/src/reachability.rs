@@ -10,11 +10,12 @@
 //! `reported_state/losses.rs` decides when a witness's word counts.
 
 use crate::ManagerContext;
-use crate::reported_state::session_pace;
+use crate::reported_state::{ReportedState, session_pace};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use model::NodeId;
 use rpc::Probed;
+use state::View;
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -30,11 +31,14 @@ const TRIAL_INTERVAL: Duration = Duration::from_secs(10);
 /// Probes at the same time.
 const AT_ONCE: usize = 64;
 
+/// The time and the result of each node's last probe.
+type RecentProbes = HashMap<NodeId, (Instant, Probed)>;
+
 /// Probes nodes for as long as this node leads.
 pub(crate) async fn watch(manager: &ManagerContext) {
     let mut rounds = tokio::time::interval(CHECK_INTERVAL);
     rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut results: HashMap<NodeId, (Instant, Probed)> = HashMap::new();
+    let mut results = RecentProbes::new();
     let (mut probes, mut probing) = (FuturesUnordered::new(), HashSet::new());
     loop {
         tokio::select! {
@@ -47,16 +51,7 @@ pub(crate) async fn watch(manager: &ManagerContext) {
         }
         let view = manager.store.view();
         results.retain(|_, (at, _)| at.elapsed() < TRIAL_INTERVAL);
-        let has_just_answered = |id: &NodeId| {
-            let result = results.get(id);
-            result.is_some_and(|(at, probed)| *probed != Probed::Silent && at.elapsed() < PROBE_INTERVAL)
-        };
-        let mut due = manager.reported.silent(&view, session_pace(&view).silence());
-        due.retain(|id| !has_just_answered(id));
-        // Boards that are off for good must not keep others from being probed.
-        due.sort_by_key(|id| results.get(id).map(|(at, _)| *at));
-        let untried = manager.reported.never_answered(&view).into_iter();
-        due.extend(untried.filter(|id| !results.contains_key(id)));
+        let due = due_for_probe(&manager.reported, &view, &results);
         // This board is there, whatever becomes of its own session.
         for id in due.into_iter().filter(|id| *id != manager.me) {
             if probing.len() < AT_ONCE
@@ -67,6 +62,23 @@ pub(crate) async fn watch(manager: &ManagerContext) {
             }
         }
     }
+}
+
+/// The nodes to probe now, the most urgent first.
+pub(crate) fn due_for_probe(reported: &ReportedState, view: &View, results: &RecentProbes) -> Vec<NodeId> {
+    let has_just_answered = |id: &NodeId| {
+        let result = results.get(id);
+        result.is_some_and(|(at, probed)| *probed != Probed::Silent && at.elapsed() < PROBE_INTERVAL)
+    };
+    let mut due = reported.silent(view, session_pace(view).silence());
+    due.retain(|id| !has_just_answered(id));
+    // Boards that are off for good must not keep others from being probed.
+    due.sort_by_key(|id| results.get(id).map(|(at, _)| *at));
+    let untried = reported.never_answered(view).into_iter();
+    // Only silence delays a trial: an answer from before the node's first session was not recorded.
+    let was_silent = |id: &NodeId| matches!(results.get(id), Some((_, Probed::Silent)));
+    due.extend(untried.filter(|id| !was_silent(id)));
+    due
 }
 
 /// Probes a node, and has a witness confirm its silence.

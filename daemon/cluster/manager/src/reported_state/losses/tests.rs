@@ -1,5 +1,6 @@
 use super::super::RaftReport;
 use super::*;
+use crate::reachability::due_for_probe;
 use model::{Cluster, NodeRole};
 use pki::Clock;
 use state::Transaction;
@@ -101,6 +102,18 @@ async fn a_silent_board_is_down_provisionally_until_its_heartbeats_are_overdue()
     assert_eq!((states(), changes.has_changed().unwrap()), ((true, false), true));
     leader.hear(&[LOST], 1).await;
     assert_eq!(states(), (false, false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_board_that_answered_before_its_first_session_is_probed_again_at_once() {
+    for (probed, is_due) in [(Probed::Connected, true), (Probed::Silent, false)] {
+        let leader = Leader::elected(3, |_, _| {});
+        leader.probe(LOST, probed);
+        let results = HashMap::from([(id(LOST), (Instant::now(), probed))]);
+        leader.hear(&[1, 2, 3], 1).await;
+        let due = due_for_probe(&leader.reported, &leader.view, &results);
+        assert_eq!(due.contains(&id(LOST)), is_due);
+    }
 }
 
 #[tokio::test(start_paused = true)]
