@@ -123,7 +123,7 @@ const FAILOVER: &[&str] = &["tests/lab/src/verbs/failover"];
 pub const VM: Part = Part {
     name: "vm",
     covers: "DRBD, WireGuard, SCTP and FAT on Debian's kernel; a volume becomes replicated and fails over",
-    minutes: 6,
+    minutes: 12,
     needs: &[&BUILD],
     paths: &[
         REPLICATION,
@@ -667,7 +667,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "chaos-long",
         covers: "Other random faults, for longer",
-        minutes: 11,
+        minutes: 12,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/cluster",
@@ -695,7 +695,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "vm-disks",
         covers: "USB disks that are pulled; two boards with a replicated volume",
-        minutes: 6,
+        minutes: 12,
         needs: &[&BUILD],
         paths: &[
             REPLICATION,
@@ -719,7 +719,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "failover-data",
         covers: "PostgreSQL fails over; all boards lose power; both copies are lost and restored",
-        minutes: 9,
+        minutes: 22,
         needs: &[&BUILD],
         paths: &[
             REPLICATION,
