@@ -109,7 +109,7 @@ fn name_parts_for_changes(commit: &str) -> Result<()> {
     let mut options = String::new();
     for part in SECOND_TIER {
         if let Some(file) = part.called_for_by(&changed) {
-            println!("{:16}{file}", part.name);
+            println!("{} {file}", parts::padded(part.name));
             options += &format!(" --only {}", part.name);
         }
     }

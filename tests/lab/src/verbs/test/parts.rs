@@ -798,7 +798,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image-small",
         covers: "A machine of 512 MB: a backup, a container that takes all memory, name servers, an idle card",
-        minutes: 13,
+        minutes: 15,
         needs: &[&IMAGE_BUILD],
         paths: &[
             SYSTEM,
@@ -930,6 +930,12 @@ pub const SECOND_TIER: &[&Part] = &[
 /// All parts, in the order of the table.
 pub fn all() -> impl Iterator<Item = &'static Part> {
     FIRST_TIER.into_iter().chain(SECOND_TIER.iter().copied())
+}
+
+/// A cell of a table's column of parts: as wide as the longest name.
+pub fn padded(name: &str) -> String {
+    let width = all().map(|part| part.name.len()).max().unwrap_or_default();
+    format!("{name:width$}")
 }
 
 /// The chosen parts with all that they need, in order.

@@ -118,7 +118,7 @@ impl Report {
         let skipped = rows.values().flat_map(|row| &row.skipped).map(Note::to_string);
         let errors = rows.values().flat_map(|row| &row.failures);
         let errors = errors.map(|(title, error)| format!("failed: {title}\n{error}"));
-        let heading = format!("\n{:14} {:>7} {:>7}", "part", "began", "took");
+        let heading = format!("\n{} {:>7} {:>7}", parts::padded("part"), "began", "took");
         let parts = parts::all().filter_map(|part| Some(rows.get(part.name)?.line(part)));
         let lines: Vec<String> = flaky
             .chain(skipped)
@@ -178,7 +178,8 @@ impl Row {
             verdict = format!("{verdict}; flaky: {title}");
         }
         let began = self.began.unwrap_or_default();
-        format!("{:14} {began:5.0} s {:5.0} s  {verdict}", part.name, self.took)
+        let name = parts::padded(part.name);
+        format!("{name} {began:5.0} s {:5.0} s  {verdict}", self.took)
     }
 }
 
@@ -224,7 +225,7 @@ mod tests {
         assert!(
             report
                 .table()
-                .ends_with("\ne2e                0 s     0 s  good (1 passed)")
+                .ends_with("\ne2e                   0 s     0 s  good (1 passed)")
         );
         report.test(&E2E, "names::own", &ran(101, ""));
         assert!(report.table().ends_with(" s  FAILED: names::own (1 passed)"));
