@@ -1,7 +1,7 @@
 //! An app's restore gives all volumes the data of one moment, or changes nothing.
 
-use crate::owner::home::{Home, SERVICES};
-use crate::simulated::{node_id, spec};
+use crate::owner::home::{APP, Home, SERVICES, VOLUMES};
+use crate::simulated::{disks, node_id, spec};
 use jiff::SignedDuration;
 use management::*;
 use model::*;
@@ -155,6 +155,15 @@ fn a_swap_that_fails_is_retried_also_after_the_operations_end() {
     }
 }
 
+/// An app whose restore is incomplete, and in a long backoff, as its swaps keep failing.
+fn half_restored_home() -> (Home, OperationId) {
+    let mut home = divided_home();
+    home.simulated.disks.refuses_swaps = true;
+    let id = until_last_seal(&mut home);
+    home.pass(330);
+    (home, id)
+}
+
 #[test]
 fn the_owners_remedies_end_the_backoff_of_a_failed_swap() {
     let remedies: [fn(&mut Home); 2] = [
@@ -162,17 +171,55 @@ fn the_owners_remedies_end_the_backoff_of_a_failed_swap() {
         |home| home.wish(AppWish::StartMixed).unwrap(),
     ];
     for remedy in remedies {
-        let home = &mut divided_home();
-        home.simulated.disks.refuses_swaps = true;
-        let id = until_last_seal(home);
-        home.pass(330);
+        let (home, id) = &mut half_restored_home();
         home.simulated.disks.refuses_swaps = false;
         remedy(home);
         home.pass(40);
-        assert_eq!(home.operation(&id).status.state, OperationState::Done);
+        assert_eq!(home.operation(id).status.state, OperationState::Done);
         home.until_running();
         assert!(!home.is_mixed());
     }
+}
+
+#[test]
+fn a_new_operation_on_sealed_volumes_waits_for_the_retry_of_their_swap() {
+    let ways: [fn(&Home) -> OperationSpec; 2] = [
+        |home| home.last_restore().unwrap(),
+        |_| {
+            OperationSpec::RemoveApp(RemoveApp {
+                app: APP.to_owned(),
+                forget: false,
+                volumes: VOLUMES.map(str::to_owned).into(),
+            })
+        },
+    ];
+    // The store orders operations by their random IDs.
+    let ids = ["0", "z"].map(|digit| OperationId::from(digit.repeat(25)));
+    for (way, id) in ways.iter().flat_map(|way| ids.iter().map(move |id| (way, id))) {
+        let (home, earlier) = &mut half_restored_home();
+        home.simulated.disks.refuses_swaps = false;
+        home.simulated.disks.stalled_swap = Some(node_id(3));
+        let spec = way(home);
+        disks::request(&mut home.simulated, |all| {
+            controlapi::operations::create(&all.view, &all.reports, (id, &spec), all.now, &mut all.rng)
+        })
+        .unwrap();
+        home.pass(30);
+        let status = home.operation(id).status.clone();
+        let awaited = status.waiting.and_then(|waiting| waiting.operation);
+        assert_eq!((status.error, awaited), (None, Some(earlier.clone())), "{id}");
+        home.simulated.disks.stalled_swap = None;
+        home.follow(id).unwrap();
+    }
+}
+
+#[test]
+fn a_repeated_restore_tells_why_the_earlier_swap_still_fails() {
+    let (home, _) = &mut half_restored_home();
+    let id = home.start(&home.last_restore().unwrap()).unwrap();
+    home.follow(&id).unwrap_err();
+    let notes = home.operation(&id).status.notes.concat();
+    assert!(notes.contains("the disk is missing"), "{notes}");
 }
 
 #[test]

@@ -47,6 +47,7 @@ pub(super) fn advance(draft: &mut Draft<'_>, operation: &mut Operation) {
         }
         Err(failure) => {
             failure.record(&mut operation.status);
+            swap::note_obstacle(draft, operation);
             (OperationState::Undoing, undo(draft, operation))
         }
     };

@@ -205,7 +205,10 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     }
     backups::data_disk::follow(draft);
     let is_open = |operation: &&Arc<Operation>| !is_history(operation);
-    for old in draft.operations().filter(is_open).cloned().collect::<Vec<_>>() {
+    let mut open: Vec<_> = draft.operations().filter(is_open).cloned().collect();
+    // The late clean-up of an ended operation can't be queued, so it takes its turns first.
+    open.sort_by_key(|operation| !operation.status.state.has_ended());
+    for old in open {
         // The rule of an earlier operation may have edited this one.
         let old = draft.operation(&old.id).cloned().unwrap_or(old);
         // Steps wait for all kinds of things.

@@ -121,7 +121,7 @@ impl Conflict {
             Resource::BackupSlot(node) => {
                 format!(": {} runs one backup job at a time", draft.node_name(node))
             }
-            Resource::Files(name) => format!(", which needs volume {name}"),
+            Resource::Volume(name) | Resource::Files(name) => format!(", which needs volume {name}"),
             _ => String::new(),
         };
         Waiting {

@@ -78,17 +78,22 @@ fn slots(boards: Vec<NodeId>) -> impl Iterator<Item = Claim> {
 pub(super) fn turns(draft: &Draft<'_>, operation: &Operation) -> Vec<Claim> {
     let (spec, status) = (&operation.spec, &operation.status);
     let own_files = files(spec.volumes(), Resource::exclusive);
+    let own_names = spec.volumes().iter().cloned().map(Resource::Volume);
     if status.state != OperationState::Running {
         // Boards are putting the files in place.
-        return own_files
-            .filter(|_| status.state.is_committed() && status.step.is_some())
-            .collect();
+        let swapped = own_files.filter(|_| status.state.is_committed() && status.step.is_some());
+        let held = own_names.filter(|_| status.state.has_ended() && status.step.is_some());
+        return swapped.chain(held.map(Resource::exclusive)).collect();
     }
     let mut turns = status
         .step
         .as_ref()
         .map(|step| of_step(draft, step))
         .unwrap_or_default();
+    // An ended operation has no locks between its late clean-up steps, but its boards hold the names until those steps succeed.
+    if status.phase == Phase::Pending {
+        turns.extend(own_names.map(Resource::shared));
+    }
     match (spec, status.phase) {
         (OperationSpec::Backup(_), _) => turns.push(Resource::Store.shared()),
         (OperationSpec::RestoreCluster(_), _) => turns.push(Resource::Store.exclusive()),

@@ -150,12 +150,30 @@ pub(in crate::operations) fn retry(operation: &mut Operation, step: &Step) {
     }
 }
 
+fn has_failed_swap(operation: &Operation) -> bool {
+    let status = &operation.status;
+    is_unfinished(operation) && status.state.is_committed() && status.error_kind == Some(FailureKind::Step)
+}
+
+/// Tells a failed operation of an earlier restore whose swap keeps one of its volumes sealed. The board only says that the volume is held.
+pub(in crate::operations) fn note_obstacle(draft: &Draft<'_>, failed: &mut Operation) {
+    let is_stuck = |earlier: &Operation| has_failed_swap(earlier) && !earlier.status.remaining.is_empty();
+    for earlier in draft.operations().filter(|earlier| is_stuck(earlier)) {
+        let mut sealed = remaining(earlier).iter().map(|left| &left.volume);
+        if let Some(volume) = sealed.find(|volume| failed.spec.volumes().contains(volume))
+            && let Some(error) = &earlier.status.error
+        {
+            let note =
+                format!("an earlier restore can't put {volume} in place: {error}. Remove that cause first");
+            add_note(&mut failed.status, note);
+        }
+    }
+}
+
 /// True during the backoff after a failed swap.
 pub(in crate::operations) fn awaits_retry(draft: &mut Draft<'_>, operation: &mut Operation) -> bool {
     let status = &operation.status;
-    let has_failed = is_unfinished(operation)
-        && status.state.is_committed()
-        && status.error_kind == Some(FailureKind::Step);
+    let has_failed = has_failed_swap(operation);
     let delay = SignedDuration::try_from(retry_delay(draft, operation)).unwrap_or_default();
     let retry = draft.deadline(operation.phase_start(), delay);
     let Some(retry) = retry.filter(|_| has_failed && status.step.is_none() && !status.remaining.is_empty())

@@ -87,6 +87,14 @@ impl Home {
         if volumes.iter().any(|one| self.unreadable == Some(&one.volume)) {
             return StepEvent::Failed("no room".to_owned());
         }
+        let is_sealed_by_other = |restore: &&Restore| {
+            let place = (restore.node.clone(), restore.volume.clone());
+            let sealed = self.simulated.disks.sealed.get(&place);
+            sealed.is_some_and(|(by, ..)| by != id)
+        };
+        if let Some(Restore { volume, .. }) = volumes.iter().find(is_sealed_by_other) {
+            return StepEvent::Failed(format!("waiting for volume {volume}, which is being restored"));
+        }
         let users = ["shop_db", "shop_web"].map(|name| self.running(name)).concat();
         let is_used = |restore: &Restore| users.iter().any(|task| task.spec.mounts_volume(&restore.volume));
         assert!(
