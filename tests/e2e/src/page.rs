@@ -143,9 +143,16 @@ pub fn counting(
 /// Waits until the operation that a button has started is done.
 ///
 /// # Errors
-/// If it is not done in time.
+/// If the operation fails, or is not done in time.
 pub fn is_done(browser: &mut Browser) -> Result<()> {
-    browser.until("location.hash.includes('/operation/') && document.querySelector('#head .state')?.innerText === 'Done'")
+    const STATE: &str = "document.querySelector('#head .state')?.innerText";
+    // A failure must not look like a timeout, which gets a retry.
+    browser.until(&format!(
+        "document.querySelector('#page')?.dataset.at?.includes('/operation/') && ['Done', 'Failed'].includes({STATE})"
+    ))?;
+    let has_failed = browser.value(STATE)? == "Failed";
+    ensure!(!has_failed, "the operation has failed: {}", browser.text()?);
+    Ok(())
 }
 
 /// Clicks a button, and waits for a download that has a text. Returns the whole download.
