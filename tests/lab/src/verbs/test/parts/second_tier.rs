@@ -385,7 +385,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-remedies",
         covers: "The page's remedies while a backup runs, and its buttons that need servers or disks",
-        minutes: 5,
+        minutes: 3,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/web",
@@ -629,7 +629,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "failover",
         covers: "Every fault under a program that writes to a replicated volume",
-        minutes: 16,
+        minutes: 9,
         needs: &[&BUILD],
         paths: &[REPLICATION, FAILOVER],
         work: Work::OtherKernel(&["tests/vm/run failover"]),
@@ -656,7 +656,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "failover-app",
         covers: "Gitea with PostgreSQL is protected, and outlives a power cut",
-        minutes: 22,
+        minutes: 15,
         needs: &[&BUILD],
         paths: &[
             REPLICATION,
@@ -667,7 +667,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "failover-moves",
         covers: "Copies go to a third board, across a router with a small MTU",
-        minutes: 6,
+        minutes: 10,
         needs: &[&BUILD],
         paths: &[REPLICATION, FAILOVER],
         work: Work::OtherKernel(&[
@@ -838,7 +838,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "install",
         covers: "`cargo install` with the newest dependencies, and a service on that daemon",
-        minutes: 8,
+        minutes: 9,
         needs: &[&SETUP],
         paths: &[LIBRARIES],
         work: Work::Commands(&["cargo lab install"]),
