@@ -24,6 +24,7 @@ const UPDATES: &[&str] = &[
     "daemon/controllers/src/operations/system",
     "daemon/management/src/rollout",
 ];
+const DURABILITY: &[&str] = &["daemon/atomicfile", "daemon/cluster/store"];
 const REPLICATION: &[&str] = &[
     "daemon/storage/drbd",
     "daemon/cluster/plan/src/volumes",
@@ -779,13 +780,19 @@ pub const SECOND_TIER: &[&Part] = &[
     },
     &Part {
         name: "image-cuts",
-        covers: "Power cuts during boots, and while an update is written",
-        minutes: 25,
+        covers: "Power cuts during boots",
+        minutes: 18,
+        needs: &[&IMAGE_BUILD],
+        paths: &[SYSTEM, DURABILITY],
+        work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only cuts"]),
+    },
+    &Part {
+        name: "image-update-cuts",
+        covers: "Power cuts while an update is written",
+        minutes: 15,
         needs: &[&BUILD, &IMAGE_BUILD],
-        paths: &[SYSTEM, UPDATES, &["daemon/atomicfile", "daemon/cluster/store"]],
-        work: Work::Commands(&[
-            "cargo lab image --image target/image/bramble-lab.img --only cuts --only update-cuts",
-        ]),
+        paths: &[SYSTEM, UPDATES, DURABILITY],
+        work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only update-cuts"]),
     },
     &Part {
         name: "image-trial",
