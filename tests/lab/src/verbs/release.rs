@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use clap::Args;
+use clap::{Args, ValueEnum};
 use lab::{cargo::building, history, setup};
 
 use super::{
@@ -27,6 +27,7 @@ use super::{
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     image/release --trial && cargo lab release target/publish/trial\n  \
+    cargo lab release target/publish/trial --only over-release\n  \
     cargo lab release target/publish/v1.2.0 --last ~/Downloads/bramble-1.1.0.img.xz")]
 pub struct Release {
     /// The folder that image/release has filled
@@ -37,6 +38,24 @@ pub struct Release {
     /// Only check the checksums, and build and unpack the images
     #[arg(long)]
     prepare: bool,
+    /// Only these tests, separated by commas
+    #[arg(long, value_name = "TEST", value_delimiter = ',', conflicts_with = "prepare")]
+    only: Vec<Test>,
+}
+
+/// The tests, in their default order.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Test {
+    /// A board of the last release gets the bundle, rolls back after a power cut, and keeps the second update
+    OverRelease,
+    /// The daemon of the amd64 package runs a service on the lab
+    Package,
+    /// One machine boots the image with Debian's kernel
+    Boot,
+    /// Three such machines form a cluster
+    Cluster,
+    /// QEMU's Raspberry Pi 3 boots the image for boards, and installs the bundle (slow)
+    Raspi3b,
 }
 
 impl Release {
@@ -82,16 +101,20 @@ impl Release {
         if self.prepare {
             return Ok(());
         }
-        let stories = vec![
-            Story::new("over-release", |story| over_release(&last, &new, story)),
-            Story::new("package", |_| run_service(new.program)),
-            Story::new("boot", |story| boot::boot(&image, story)),
-            Story::new("raspi3b", |story| {
+        let chosen = match self.only.as_slice() {
+            [] => Test::value_variants(),
+            only => only,
+        };
+        let stories = chosen.iter().map(|test| match test {
+            Test::OverRelease => Story::new("over-release", |story| over_release(&last, &new, story)),
+            Test::Package => Story::new("package", |_| run_service(new.program)),
+            Test::Boot => Story::new("boot", |story| boot::boot(&image, story)),
+            Test::Cluster => Story::new("cluster", |story| cluster::cluster(&image, story)),
+            Test::Raspi3b => Story::new("raspi3b", |story| {
                 raspi3b::raspi3b(&for_boards, Some(&bundle_for_boards), story)
             }),
-            Story::new("cluster", |story| cluster::cluster(&image, story)),
-        ];
-        story::run_all(stories)
+        });
+        story::run_all(stories.collect())
     }
 }
 

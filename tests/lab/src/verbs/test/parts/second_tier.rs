@@ -25,6 +25,7 @@ const UPDATES: &[&str] = &[
     "daemon/management/src/rollout",
 ];
 const DURABILITY: &[&str] = &["daemon/atomicfile", "daemon/cluster/store"];
+const RELEASE: &[&str] = &["cross", "tests/lab/src/verbs/release"];
 const REPLICATION: &[&str] = &[
     "daemon/storage/drbd",
     "daemon/cluster/plan/src/volumes",
@@ -816,13 +817,18 @@ pub const SECOND_TIER: &[&Part] = &[
         covers: "Those files boot, form a cluster, are installed over the last release and rolled back",
         minutes: 14,
         needs: &[&RELEASE_BUILD],
-        paths: &[
-            SYSTEM,
-            UPDATES,
-            LIBRARIES,
-            &["cross", "tests/lab/src/verbs/release"],
-        ],
-        work: Work::Commands(&["cargo lab release target/publish/trial"]),
+        paths: &[SYSTEM, UPDATES, LIBRARIES, RELEASE],
+        work: Work::Commands(&[
+            "cargo lab release target/publish/trial --only over-release,package,boot,cluster",
+        ]),
+    },
+    &Part {
+        name: "release-pi3",
+        covers: "QEMU's Pi 3 boots the release's image for boards, and installs its bundle",
+        minutes: 43,
+        needs: &[&RELEASE_BUILD],
+        paths: &[SYSTEM, UPDATES, LIBRARIES, RELEASE],
+        work: Work::Commands(&["cargo lab release target/publish/trial --only raspi3b"]),
     },
     &Part {
         name: "fuzz",
