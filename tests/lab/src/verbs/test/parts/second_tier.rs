@@ -679,7 +679,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "cross",
         covers: "The tests that depend on the processor or the C library, as aarch64 programs",
-        minutes: 2,
+        minutes: 3,
         needs: &[&SETUP],
         paths: &[
             LIBRARIES,
@@ -698,7 +698,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image",
         covers: "The image in QEMU: a Pi 3, a board's shell; the bases raspberrypi and raspios",
-        minutes: 13,
+        minutes: 18,
         needs: &[&IMAGE_BUILD],
         paths: &[SYSTEM],
         work: Work::Commands(&[
@@ -710,7 +710,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image-debian13",
         covers: "The image is built and checked on Debian 13",
-        minutes: 9,
+        minutes: 4,
         needs: &[&IMAGE_BUILD],
         paths: &[&["image/build", "image/lib", "image/test"]],
         work: Work::Commands(&["image/test-debian13"]),
@@ -718,7 +718,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image-small",
         covers: "A machine of 512 MB: a backup, a container that takes all memory, name servers, an idle card",
-        minutes: 15,
+        minutes: 12,
         needs: &[&IMAGE_BUILD],
         paths: &[
             SYSTEM,
@@ -732,7 +732,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image-sleep",
         covers: "A machine of 1 GB serves five apps that need 1.5 GB together, as they sleep in turn",
-        minutes: 9,
+        minutes: 5,
         needs: &[&IMAGE_BUILD],
         paths: &[SYSTEM, &["daemon/engine/runtime/src/sleep"]],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only sleep"]),
@@ -740,7 +740,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image-home",
         covers: "Two machines with an app, a USB disk and a backup; an update whose leader loses power; a rollback",
-        minutes: 28,
+        minutes: 23,
         needs: &[&BUILD, &IMAGE_BUILD],
         paths: &[SYSTEM, UPDATES],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only home"]),
@@ -748,7 +748,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image-imager",
         covers: "Four machines with cards of Raspberry Pi Imager",
-        minutes: 8,
+        minutes: 10,
         needs: &[&IMAGE_BUILD],
         paths: &[SYSTEM],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only imager"]),
@@ -756,7 +756,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image-status",
         covers: "A card tells why its board does not start, or has no network",
-        minutes: 16,
+        minutes: 11,
         needs: &[&IMAGE_BUILD],
         paths: &[SYSTEM],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only status"]),
@@ -764,7 +764,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image-wifi",
         covers: "Wi-Fi with simulated radios: WPA2, mixed mode, a hashed key, a wrong password, a late access point",
-        minutes: 16,
+        minutes: 8,
         needs: &[&IMAGE_BUILD],
         paths: &[SYSTEM],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only wifi"]),
@@ -772,7 +772,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image-update",
         covers: "System updates from a file and a URL, a broken version, old EEPROMs",
-        minutes: 18,
+        minutes: 20,
         needs: &[&BUILD, &IMAGE_BUILD],
         paths: &[SYSTEM, UPDATES],
         work: Work::Commands(&[
@@ -798,7 +798,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image-trial",
         covers: "Power cuts during an update's trial",
-        minutes: 10,
+        minutes: 16,
         needs: &[&BUILD, &IMAGE_BUILD],
         paths: &[SYSTEM, UPDATES],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only trial-cuts"]),
@@ -806,7 +806,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "image-rolling",
         covers: "Three machines are updated one by one, and keep their quorum",
-        minutes: 16,
+        minutes: 28,
         needs: &[&BUILD, &IMAGE_BUILD],
         paths: &[SYSTEM, UPDATES],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only rolling"]),
