@@ -77,7 +77,7 @@ const IMAGE_BUILD: Part = Part {
 const RELEASE_BUILD: Part = Part {
     name: "release-build",
     covers: "The files of a release, and the image of the last release",
-    minutes: 16,
+    minutes: 25,
     needs: &[&BUILD, &IMAGE_BUILD],
     paths: &[],
     work: Work::Commands(&[
@@ -815,7 +815,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "release",
         covers: "Those files boot, form a cluster, are installed over the last release and rolled back",
-        minutes: 14,
+        minutes: 28,
         needs: &[&RELEASE_BUILD],
         paths: &[SYSTEM, UPDATES, LIBRARIES, RELEASE],
         work: Work::Commands(&[
