@@ -38,7 +38,7 @@ pub fn ports_and_the_page_answer_by_ipv6(lab: &Lab) -> Result<()> {
         let namespace = format!("--net={}", lab.switch().display());
         lab::call(
             "nsenter",
-            &[&namespace, "ip", "addr", "add", &address, "dev", link, "nodad"],
+            &[&*namespace, "ip", "addr", "add", &address, "dev", link, "nodad"],
         )?;
     }
     // Boards drop the default route to a neighbour that does not call itself a router.

@@ -60,7 +60,11 @@ impl Servers {
         let folder = servers.folder.display();
         sandbox.start(
             Path::new("env"),
-            &[&format!("--chdir={folder}"), "knotd", "--config=knot.conf"],
+            &[
+                format!("--chdir={folder}").as_str(),
+                "knotd",
+                "--config=knot.conf",
+            ],
         )?;
         // Every order gets a challenge at once, and no nonce is refused by chance.
         let settings = [
