@@ -1,4 +1,4 @@
-# All tests, and those of `cargo test` on aarch64.
+# All tests, those of `cargo test` on aarch64, and a check with the oldest supported Rust.
 name: nightly
 
 on:
@@ -64,3 +64,20 @@ jobs:
           save-if: ${{ github.ref == 'refs/heads/main' }}
       - run: cargo install cross --locked
       - run: cross test --target aarch64-unknown-linux-gnu
+
+  # The pinned Rust accepts code that an older compiler refuses. Clippy only reports newer APIs, not newer type inference.
+  oldest-rust:
+    runs-on: ubuntu-24.04
+    container: rust:1.95.0-bookworm
+    timeout-minutes: 60
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: apt-get update && apt-get install --yes protobuf-compiler libprotobuf-dev
+      - run: |
+          oldest=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
+          rustup toolchain install "$oldest" --profile minimal
+          cargo "+$oldest" check --locked --workspace --all-targets
