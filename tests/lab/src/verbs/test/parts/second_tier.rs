@@ -825,7 +825,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "release-pi3",
         covers: "QEMU's Pi 3 boots the release's image for boards, and installs its bundle",
-        minutes: 43,
+        minutes: 17,
         needs: &[&RELEASE_BUILD],
         paths: &[SYSTEM, UPDATES, LIBRARIES, RELEASE],
         work: Work::Commands(&["cargo lab release target/publish/trial --only raspi3b"]),
