@@ -13,6 +13,8 @@ const INTERNAL: [&str; 5] = ["daemon", "setup", "console", "slot", "confirm"];
 fn run(words: &[&str], variables: &[(&str, &str)]) -> Result<Output> {
     let folder = tempfile::tempdir()?;
     let mut command = verdict::target_command(env!("CARGO_BIN_EXE_bramble"));
+    // With RUST_BACKTRACE set, each failing command would capture a backtrace, which takes seconds under QEMU.
+    command.env("RUST_LIB_BACKTRACE", "0");
     command.env(
         "DOCKER_HOST",
         format!("unix://{}/absent.sock", folder.path().display()),
