@@ -90,7 +90,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "clients",
         covers: "Three releases of the docker command, docker-py, Ansible, OpenTofu, Compose, buildx and Prometheus",
-        minutes: 8,
+        minutes: 7,
         needs: &[&BUILD],
         paths: &[&["daemon/api", "daemon/engine", "tests/clients"]],
         work: Work::Clusters("package(bramble-clients) and not test(/^manual::/)"),
@@ -113,7 +113,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-outside",
         covers: "Names for the LAN, a tunnel, the sign-in before routes, dynamic DNS",
-        minutes: 2,
+        minutes: 1,
         needs: &[&BUILD],
         paths: &[
             OUTSIDE,
@@ -136,7 +136,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-guards",
         covers: "Hiccups, half-closed connections and hangs; the floating address without a manager; where secrets, keys and trust go",
-        minutes: 2,
+        minutes: 1,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/api/server/src/roles.rs",
@@ -154,7 +154,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-backups",
         covers: "Backups of busy apps at one moment, rehearsals, servers and second places, crashes during backups, operations that take turns, the day after a fire",
-        minutes: 6,
+        minutes: 7,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/cli/src/backup",
@@ -177,7 +177,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-restores",
         covers: "Restores with a power cut at each step, anonymous volumes, folders that are put back, boards' folders, an emptied volume, the loss of the board with the backups",
-        minutes: 4,
+        minutes: 3,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/workflows/src/backup",
@@ -213,7 +213,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-sources",
         covers: "Apps from stores and from a real Gitea: bad archives, the signed catalog, and commits that are applied, undone or left to the owner",
-        minutes: 4,
+        minutes: 3,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/bramble/src/daemon/app_sources",
@@ -239,7 +239,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-review",
         covers: "A new tag that migrates and fails, also while a daemon dies or a backup runs; digests, shared folders, passwords and stored versions of apps",
-        minutes: 4,
+        minutes: 3,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/apps/src",
@@ -257,7 +257,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-daily",
         covers: "`bramble status`; `bramble app logs`, `exec`, `run` and `restart` from another board",
-        minutes: 2,
+        minutes: 1,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/api/containers/src/create/one_off",
@@ -286,7 +286,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-moving",
         covers: "Moving in from Docker's own engine and from the boards: a database under writes, lost connections, an unhealthy app, obstacles",
-        minutes: 6,
+        minutes: 3,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/apps/src/import",
@@ -301,7 +301,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-room",
         covers: "Placement by the memory in use, relief for a crowded board, `bramble top`; a sleeping app through requests, faults and operations",
-        minutes: 6,
+        minutes: 4,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/cluster/plan/src/relief",
@@ -321,7 +321,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-boards",
         covers: "Cards that are moved or copied, rolling updates of the system, the history, the doctor, alerts, an owner's tasks on the page, registries of other makers",
-        minutes: 5,
+        minutes: 6,
         needs: &[&BUILD],
         paths: &[
             UPDATES,
@@ -354,7 +354,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-page",
         covers: "The page's first minutes and bad days, large uploads, copies from exFAT and NTFS",
-        minutes: 9,
+        minutes: 6,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/web",
@@ -373,7 +373,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-household",
         covers: "The page on a good day, the household's page, apps' icons and settings, photos",
-        minutes: 6,
+        minutes: 3,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/web",
@@ -400,7 +400,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-faults",
         covers: "Boards that are off or cut off, also under requests; wrong clocks and join keys; failing cards; conditions in every display",
-        minutes: 4,
+        minutes: 3,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/adapter",
@@ -432,7 +432,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-engine",
         covers: "Containers and their networks across boards, the same answers from every board, prunes, the demo",
-        minutes: 4,
+        minutes: 3,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/adapter",
@@ -465,7 +465,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-data",
         covers: "Programs keep their data through changes and lost boards; a cluster on new cards; the manual's guide to PostgreSQL",
-        minutes: 4,
+        minutes: 2,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/adapter",
@@ -493,7 +493,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "e2e-page-forms",
         covers: "The page's size, forms, roles and shell; a slow or lost board; a disk and a takeover",
-        minutes: 3,
+        minutes: 2,
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/web",
@@ -601,7 +601,7 @@ pub const SECOND_TIER: &[&Part] = &[
     &Part {
         name: "vm-vpn",
         covers: "A device with wg-quick behind another router",
-        minutes: 20,
+        minutes: 21,
         needs: &[&BUILD],
         paths: &[
             OUTSIDE,
