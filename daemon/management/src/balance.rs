@@ -100,7 +100,7 @@ impl Balance {
     /// The most moves of one operation.
     pub const MAX_MOVES: usize = 12;
 
-    /// The operation for these moves. A single move needs no operation around it, and so works beside boards of protocol 3.
+    /// The operation for these moves. A single move needs no operation around it.
     pub fn operation(moves: Vec<MoveApp>) -> OperationSpec {
         match <[MoveApp; 1]>::try_from(moves) {
             Ok([only]) => OperationSpec::MoveApp(only),

@@ -10,7 +10,7 @@ use crate::{Condition, ConditionKind, Node, NodeDescription};
 use serde::{Deserialize, Serialize};
 
 /// The output of `bramble --version` before the commit. `image/lib/bundle.sh` searches the daemon's binary for the part in brackets.
-pub const VERSION_LINE: &str = concat!(env!("CARGO_PKG_VERSION"), " (node protocol 4)");
+pub const VERSION_LINE: &str = concat!(env!("CARGO_PKG_VERSION"), " (node protocol 5)");
 /// The engine label with the version of Bramble's image. A board with another system lacks it.
 pub const SYSTEM_LABEL: &str = "bramble.system";
 /// The engine label of a board whose system is on trial, and may be rolled back.
@@ -35,10 +35,12 @@ impl Protocol {
     pub const V2: Self = Self(2);
     /// Release 04db3721. Adds apps, and the operations on a whole app; backups at one moment across boards, rehearsals, the restore of a cluster and system updates: store format 10.
     pub const V3: Self = Self(3);
-    /// Adds backup steps that outlive their connection, incomplete operations and the removal of an app: store format 11.
+    /// Release 5eaef471. Adds backup steps that outlive their connection, incomplete operations and the removal of an app: store format 11.
     pub const V4: Self = Self(4);
+    /// Relies on every node to have what version 4 added.
+    pub const V5: Self = Self(5);
     /// The version of this release.
-    pub const CURRENT: Self = Self::V4;
+    pub const CURRENT: Self = Self::V5;
 
     /// The version in a message's field, which is 0 if the sender has none.
     pub fn announced(field: u32) -> Self {
@@ -133,6 +135,14 @@ mod tests {
             let explanation = protocol.mismatch(Protocol::CURRENT).unwrap().text();
             assert!(explanation.contains("(protocol 1) is too old"), "{explanation}");
         }
+    }
+
+    #[test]
+    fn only_the_last_release_works_beside_this_release() {
+        assert!(Protocol::V4.works_with(Protocol::CURRENT));
+
+        let explanation = Protocol::V3.mismatch(Protocol::CURRENT).unwrap().text();
+        assert!(explanation.contains("(protocol 3) is too old"), "{explanation}");
     }
 
     #[test]

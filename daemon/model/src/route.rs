@@ -61,13 +61,13 @@ pub struct Route {
     /// Present if clients must sign in first: the paths that are exempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sign_in: Option<Vec<String>>,
-    /// True if only clients outside the LAN must sign in. Boards of protocol 3 ask all clients.
+    /// True if only clients outside the LAN must sign in.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lan_is_exempt: bool,
     /// With a sign-in, the service's app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<String>,
-    /// True if the service's app may sleep, so that a connection can take as long as the app's start. Boards of protocol 3 don't wait.
+    /// True if the service's app may sleep, so that a connection can take as long as the app's start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_sleep: bool,
 }
@@ -153,7 +153,7 @@ pub struct Routing {
     /// None unless the cluster has devices, or answers the LAN's DNS queries.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gateway: Option<Gateway>,
-    /// The apps of the routes and of the household's page. A leader of protocol 3 sends none.
+    /// The apps of the routes and of the household's page.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub apps: Vec<ServedApp>,
     /// The names of the apps on the household's page.

@@ -224,7 +224,7 @@ pub fn appliances<'a>(lab: &'a Lab, version: &str) -> Result<Vec<Appliance<'a>>>
 /// If it can't be written.
 pub fn bundle(folder: &Path, version: &str) -> Result<PathBuf> {
     let manifest = format!(
-        "\n[update]\ncompatible=bramble-arm64\nversion={version}\nbuild=protocol-4\n\n[bundle]\nformat=verity\n"
+        "\n[update]\ncompatible=bramble-arm64\nversion={version}\nbuild=protocol-5\n\n[bundle]\nformat=verity\n"
     );
     let mut all = vec![b'x'; 3 << 20];
     all.extend_from_slice(manifest.as_bytes());

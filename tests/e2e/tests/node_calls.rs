@@ -17,7 +17,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 
 /// The protocol version of the callers.
-const PROTOCOL: u32 = 4;
+const PROTOCOL: u32 = 5;
 
 /// Calls boards from the lab's switch.
 struct Client(Runtime);

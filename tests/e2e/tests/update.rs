@@ -278,7 +278,7 @@ fn a_single_board_goes_back_to_a_distant_release() -> Result<()> {
     let file = bundle(&ask.state_dir(), "1")?;
     std::fs::write(
         &file,
-        std::fs::read_to_string(&file)?.replace("protocol-4", "protocol-2"),
+        std::fs::read_to_string(&file)?.replace("protocol-5", "protocol-2"),
     )?;
     let (well, said, _) = Update::begin(&ask.docker_host(), &file)?.ended(lab, boards)?;
     ensure!(!well && said.contains("is older than 4"), "{said}");
@@ -322,10 +322,10 @@ fn a_failure_ends_it(lab: &Lab, boards: &mut [Appliance<'_>]) -> Result<()> {
     // The same length, which the bundle's last bytes state.
     let distant = bundle(&ask.state_dir(), "9999")?;
     let text = std::fs::read_to_string(&distant)?;
-    std::fs::write(&distant, text.replace("build=protocol-4", "build=protocol-6"))?;
+    std::fs::write(&distant, text.replace("build=protocol-5", "build=protocol-7"))?;
     let (well, said, order) = Update::begin(&host, &distant)?.ended(lab, boards)?;
     ensure!(!well && order.is_empty(), "{said}");
-    contains(&said, "install a release with protocol 5 on all boards first")
+    contains(&said, "install a release with protocol 6 on all boards first")
 }
 
 /// One board fetches a bundle from a web server, and no card keeps it. What is wrong with it is said before any board is drained.

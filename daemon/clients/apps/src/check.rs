@@ -44,7 +44,7 @@ pub struct Check {
     pub can_keep_volumes: bool,
     /// The volumes and folders with the app's data that it would no longer mount.
     pub(crate) abandoned: Vec<String>,
-    /// The leader's review; none from a leader of an earlier release.
+    /// The leader's review; none for a role that may not deploy.
     pub(crate) consequences: Option<Vec<Consequence>>,
     /// The board that would get most of a new app.
     pub(crate) forecast_board: Option<String>,
@@ -211,7 +211,7 @@ impl Check {
         names::short_hash(format!("{:?}", (self.cluster.next_version(), &self.plan, questions)).as_bytes())
     }
 
-    /// The volumes that the app writes to, if new images may meet them without the leader's backup, as under a manager of 04db3721. The
+    /// The volumes that the app writes to, if new images may meet them without the leader's backup, as while a manager is on trial. The
     /// upgrade of a ready app promises a backup, so its client saves these volumes.
     pub fn unprotected_volumes(&self) -> BTreeSet<String> {
         let is_covered =

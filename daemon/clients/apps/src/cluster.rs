@@ -140,25 +140,6 @@ impl Cluster {
         Ok(())
     }
 
-    /// True if no board runs 04db3721 or an earlier release.
-    pub fn is_updated(&self) -> bool {
-        self.nodes
-            .iter()
-            .all(|node| node.protocol() >= model::Protocol::V4)
-    }
-
-    /// The refusal of a feature that a leader of 04db3721 would silently ignore, if such a board may lead.
-    pub fn older_manager(&self, feature: &str) -> Option<String> {
-        let older = self
-            .nodes
-            .iter()
-            .find(|node| node.manager_status.is_some() && node.protocol() < model::Protocol::V4)?;
-        Some(format!(
-            "{} runs an older release, and {feature} needs this release on all managers: run bramble update",
-            older.description.hostname
-        ))
-    }
-
     pub fn service(&self, name: &str) -> Option<&Service> {
         self.services.iter().find(|service| service.spec.name == name)
     }

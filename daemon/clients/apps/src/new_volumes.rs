@@ -73,12 +73,6 @@ pub async fn create_volumes(
     check: &Check,
     board: Option<&str>,
 ) -> Result<Vec<(String, String)>, Error> {
-    if let Some(text) = check
-        .cluster
-        .older_manager("creating an app's volumes before its start")
-    {
-        return Err(Error::Conflict(text));
-    }
     let board = board.or_else(|| check.data_board().map(|node| node.description.hostname.as_str()));
     let wanted: Vec<(&str, Option<&Labels>)> =
         check.specs().flat_map(mounts).filter_map(local_volume).collect();

@@ -7,22 +7,14 @@ use client::ApiClient;
 use client::operations::{Watch, check_done, retry};
 use management::{AppStatus, OperationSpec, RemoveApp};
 use model::errdefs::Error;
-use model::{Node, OperationId, PROJECT_LABEL, Protocol, STACK_LABEL, Service};
+use model::{OperationId, PROJECT_LABEL, STACK_LABEL, Service};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
-use std::time::Duration;
-
-/// A network is in use until the containers in it have stopped.
-const NETWORK_PAUSES: [Duration; 3] = [
-    Duration::from_millis(500),
-    Duration::from_secs(1),
-    Duration::from_secs(2),
-];
 
 /// A removal that has begun.
 pub struct Removal {
-    /// The operation that performs it; none if the client has done so, as a board runs 04db3721.
-    pub operation: Option<OperationId>,
+    /// The operation that performs it.
+    pub operation: OperationId,
     /// The volumes that stay, and that no other app uses.
     pub volumes: Vec<String>,
 }
@@ -60,10 +52,8 @@ impl AppVolumes {
 /// [`Error::NotFound`], the API's error, or the operation's.
 pub async fn remove(api: &ApiClient, name: &str, deleted: &[String]) -> Result<Vec<String>, Error> {
     let removal = Box::pin(start_removal(api, name, false, deleted)).await?;
-    if let Some(id) = &removal.operation {
-        let ended = Watch::new(api, id.as_str()).ended().await?;
-        check_done(&ended).map_err(|not_done| Error::Conflict(not_done.message))?;
-    }
+    let ended = Watch::new(api, removal.operation.as_str()).ended().await?;
+    check_done(&ended).map_err(|not_done| Error::Conflict(not_done.message))?;
     Ok(removal.volumes)
 }
 
@@ -93,44 +83,31 @@ pub async fn start_removal(
     // Without services, the app was removed before, and the board with its volumes may be down.
     let has_data = |service: &Service| !spec::data_places(&service.spec).is_empty();
     let forgets = forgets || volumes.is_empty() && !services.is_empty() && !services.iter().any(has_data);
-    let nodes: Vec<Node> = api.get("/nodes").await?;
     volumes.retain(|volume| !deleted.contains(volume));
-    let operation = if nodes.iter().all(knows_removals) {
-        let id = OperationId::generate(&mut rand::rng());
-        let spec = Box::new(OperationSpec::RemoveApp(RemoveApp {
-            app: name.to_owned(),
-            forget: forgets,
-            volumes: deleted.to_vec(),
-        }));
-        let call = || match deleted.is_empty() {
-            true => management::api::remove_app(name, id.as_str(), forgets),
-            false => management::api::start_operation(id.as_str(), &spec),
-        };
-        retry(|| api.call(call()), drop).await.map_err(|error| match error.status() {
-            403 if !deleted.is_empty() => Error::Forbidden(format!(
-                "access denied: deleting volumes needs the role admin. Remove {name} without its volumes, or ask an administrator"
-            )),
-            _ => error,
-        })?;
-        Some(id)
-    } else if !deleted.is_empty() {
-        return Err(Error::Conflict(format!(
-            "a board runs an older release, or has a system on trial: remove {name} without its volumes, and then run docker volume rm {}",
-            deleted.join(" ")
-        )));
-    } else {
-        remove_by_requests(api, name, &services, &containers).await?;
-        if forgets {
-            forget(api, name).await?;
-        }
-        None
-    };
-    Ok(Removal { operation, volumes })
-}
 
-/// A board on trial may return to 04db3721.
-fn knows_removals(node: &Node) -> bool {
-    node.protocol() >= Protocol::V4 && !node.description.is_on_trial()
+    let operation = OperationId::generate(&mut rand::rng());
+    let spec = Box::new(OperationSpec::RemoveApp(RemoveApp {
+        app: name.to_owned(),
+        forget: forgets,
+        volumes: deleted.to_vec(),
+    }));
+    let call = || {
+        if deleted.is_empty() {
+            management::api::remove_app(name, operation.as_str(), forgets)
+        } else {
+            management::api::start_operation(operation.as_str(), &spec)
+        }
+    };
+
+    let started = retry(|| api.call(call()), drop).await;
+    started.map_err(|error| match error.status() {
+        403 if !deleted.is_empty() => Error::Forbidden(format!(
+            "access denied: deleting volumes needs the role admin. Remove {name} without its volumes, \
+             or ask an administrator"
+        )),
+        _ => error,
+    })?;
+    Ok(Removal { operation, volumes })
 }
 
 fn is_of_app(object: &Json, name: &str) -> bool {
@@ -193,47 +170,6 @@ fn sort_volumes(app: &str, listed: &[Json], services: &[Service], apps: &[AppSta
         }
     }
     volumes
-}
-
-/// The removal in a cluster whose leader may not know the operation.
-async fn remove_by_requests(
-    api: &ApiClient,
-    name: &str,
-    services: &[Service],
-    containers: &[Json],
-) -> Result<(), Error> {
-    for service in services {
-        api::delete(api, "services", service.id.as_str()).await?;
-    }
-    for container in containers {
-        api.ask(
-            http::Method::POST,
-            &format!("/containers/{}/stop", cluster::id(container)),
-            None,
-        )
-        .await
-        .ok();
-        api::delete(api, "containers", &format!("{}?force=1", cluster::id(container))).await?;
-    }
-    for collection in ["configs", "secrets"] {
-        remove_labelled(api, collection, STACK_LABEL, name).await?;
-    }
-    let networks: Vec<Json> = api.get("/networks").await?;
-    let networks: Vec<&str> = networks
-        .iter()
-        .filter(|network| is_of_app(network, name))
-        .map(cluster::id)
-        .collect();
-    for id in networks {
-        // A network that another app has joined stays.
-        for pause in NETWORK_PAUSES {
-            if api::delete(api, "networks", id).await.is_ok() {
-                break;
-            }
-            tokio::time::sleep(pause).await;
-        }
-    }
-    Ok(())
 }
 
 /// Removes the versions and secrets of an app that was removed.

@@ -44,8 +44,7 @@ fn set_condition(new: &mut ServiceSpec, condition: RestartCondition, cluster: &C
     let old = cluster.service(&new.name).map(|service| &service.spec);
     let keeps_running =
         old.is_some_and(|old| diff::changes(Some(&container(old)), &container(new)).is_empty());
-    // An earlier leader would never start the dependants of a service that has finished.
-    if old.and_then(condition_of).is_some() || cluster.is_updated() && !keeps_running {
+    if old.and_then(condition_of).is_some() || !keeps_running {
         new.task_template.restart_policy.get_or_insert_default().condition = Some(condition);
     }
 }

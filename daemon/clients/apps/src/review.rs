@@ -1,6 +1,4 @@
 //! Asks the leader for its review of a change, and turns the consequences into problems.
-//!
-//! A leader of 04db3721 names no consequences. The client then finds those that 04db3721 asks about.
 
 use crate::check::Check;
 use crate::data::{self, Places};
@@ -54,7 +52,7 @@ fn problems(check: &Check, review: &DeploymentReview, before: &Places) -> Vec<Pr
             let unseen = data::unseen(before, named, &check.cluster);
             [named.clone(), data::left_behind(&unseen, &check.wanted)].concat()
         }
-        None => without_leader(check, review, before),
+        None => data::left_behind(before, &check.wanted),
     };
     if let Some(refusal) = &review.refusal
         && !all
@@ -70,33 +68,6 @@ fn problems(check: &Check, review: &DeploymentReview, before: &Places) -> Vec<Pr
     }
     all.retain(|one| check.import.is_none() || !crate::import::is_apparent(one));
     all.iter().map(|one| problem(check, one)).collect()
-}
-
-fn without_leader(check: &Check, review: &DeploymentReview, before: &Places) -> Vec<Consequence> {
-    let mut all = data::left_behind(before, &check.wanted);
-    for spec in check.wanted.services.iter().map(|service| &service.spec) {
-        all.extend(second_writer(check.cluster.service(&spec.name), spec));
-    }
-    if check.choices.base().is_some() && review.refusal.is_none() {
-        all.extend(review.board_access.iter().map(|remark| Consequence {
-            kind: ConsequenceKind::BoardAccess,
-            verdict: Verdict::Question,
-            service: remark.service.clone(),
-            subject: String::new(),
-            text: format!("{} gives the service access to its board", remark.text),
-        }));
-    }
-    all
-}
-
-fn second_writer(current: Option<&Service>, spec: &ServiceSpec) -> Option<Consequence> {
-    Some(Consequence {
-        text: spec::new_writers(current.map(|current| &current.spec), spec)?,
-        kind: ConsequenceKind::SecondWriter,
-        verdict: Verdict::Question,
-        service: Some(spec.name.clone()),
-        subject: "replicas".to_owned(),
-    })
 }
 
 fn problem(check: &Check, consequence: &Consequence) -> Problem {
@@ -157,15 +128,11 @@ pub async fn check_service(
         replaces: current.map(deployment::revision),
         spec: spec.clone(),
     });
-    let mut review = match api.call(call).await {
-        // Unknown routes are for administrators, so other roles get 403.
-        Err(error) if matches!(error.status(), 403 | 404) => DeploymentReview::default(),
-        review => review?,
-    };
-    review
-        .consequences
-        .get_or_insert_with(|| Vec::from_iter(second_writer(current, spec)));
-    Ok(review)
+    match api.call(call).await {
+        // The request that makes the change explains which role it needs.
+        Err(error) if error.status() == 403 => Ok(DeploymentReview::default()),
+        review => review,
+    }
 }
 
 #[cfg(test)]
@@ -195,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn consequences_get_their_lines_and_are_asked_once_under_any_leader() {
+    fn consequences_get_their_lines_and_are_asked_once() {
         let named = [
             (ConsequenceKind::NewImage, Verdict::Update, "shop:2@sha256:1"),
             (ConsequenceKind::SignInBypass, Verdict::Caution, "8200"),

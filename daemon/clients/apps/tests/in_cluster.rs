@@ -4,7 +4,6 @@
 use bramble_apps::{self as apps, Check, Loader, Severity, Source, ready};
 use client::ApiClient;
 use http::{Method, Uri};
-use model::{Node, Protocol};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -169,33 +168,15 @@ async fn secrets_stay_as_long_as_data_may_need_them() {
         (json!([]), false),
         (service("a", &memory), true),
     ] {
-        let beside = |other: Protocol| {
-            let nodes = [Protocol::CURRENT, other].map(|protocol| {
-                let mut node = Node::default();
-                node.description.protocol = Some(protocol);
-                node
-            });
-            Cluster::default()
-                .with("/nodes", json!(nodes))
-                .with("/services", services.clone())
-                .with("/configs", json!([{ "ID": "version" }]))
-        };
-        let cluster = beside(Protocol::CURRENT);
+        let cluster = Cluster::default()
+            .with("/services", services)
+            .with("/configs", json!([{ "ID": "version" }]));
         apps::start_removal(&cluster.client(), "a", false, &[])
             .await
             .unwrap();
         let asked = cluster.deleted.lock().unwrap().join(" ");
         assert!(asked.starts_with("/bramble/applications/a/remove?"), "{asked}");
         assert_eq!(asked.ends_with("forget=1"), is_forgotten, "{asked}");
-
-        let cluster = beside(Protocol::V3);
-        apps::remove(&cluster.client(), "a", &[]).await.unwrap();
-        let deleted = cluster.deleted.lock().unwrap();
-        assert_eq!(
-            deleted.contains(&"/configs/version".to_owned()),
-            is_forgotten,
-            "{services}"
-        );
     }
 }
 

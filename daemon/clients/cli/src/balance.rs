@@ -7,7 +7,6 @@ use crate::terminal::table;
 use clap::Args;
 use client::ApiClient;
 use management::{BalanceProposal, ProposedMove, api};
-use model::errdefs::Reason;
 use model::settings::BALANCE_WINDOW;
 
 pub(crate) const EXAMPLES: &str = "\
@@ -44,14 +43,7 @@ pub(crate) async fn run(arguments: Balance) -> anyhow::Result<()> {
     if let Some(window) = &arguments.window {
         return set_window(&api_client, window).await;
     }
-    let proposal = match api_client.call(api::balance()).await {
-        Err(error) if error.is(Reason::UnknownRoute) => {
-            anyhow::bail!(
-                "the leader runs an older release, which proposes no moves: update it first (bramble update)"
-            )
-        }
-        answer => answer?,
-    };
+    let proposal = api_client.call(api::balance()).await?;
     if arguments.json {
         return crate::print_json(&proposal);
     }

@@ -2,7 +2,7 @@
 
 use client::ApiClient;
 use model::errdefs::Error;
-use model::{Node, Protocol, Volume};
+use model::{Node, Volume};
 
 /// A volume on the board that has its files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,8 +11,6 @@ pub struct Place {
     pub node: String,
     /// The volume's name on that board.
     pub volume: String,
-    /// The protocol of the board's release.
-    pub protocol: Protocol,
 }
 
 impl Place {
@@ -36,31 +34,16 @@ impl Place {
         let node = Node::named(nodes, &status.board)
             .filter(|_| !status.board.is_empty())
             .ok_or_else(closed)?;
-        if node.protocol() < Protocol::V3 {
+        if !node.is_compatible() {
             return Err(Error::Conflict(format!(
-                "{name} is on {}, whose release can't serve files: update that board",
+                "{name} is on {}, whose release does not work with this release: update that board",
                 status.board
             )));
         }
         Ok(Self {
             node: node.id.to_string(),
             volume: name.rsplit('/').next().unwrap_or(name).to_owned(),
-            protocol: node.protocol(),
         })
-    }
-
-    /// Checks that the board knows archives, and with them modes, owners and links.
-    ///
-    /// # Errors
-    /// If the board runs 04db3721.
-    pub fn check_archives(&self) -> Result<(), Error> {
-        match self.protocol >= Protocol::V4 {
-            true => Ok(()),
-            false => Err(Error::Conflict(format!(
-                "the board of {} runs an older release, which knows no archives, modes, owners or links: update that board",
-                self.volume
-            ))),
-        }
     }
 
     /// The place of the volume `NAME`, or `BOARD/NAME`.

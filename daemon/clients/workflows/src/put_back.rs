@@ -1,6 +1,6 @@
 //! Puts a file or folder back from a backup, while the volume's apps keep running.
 //!
-//! A file passes through the client as an upload, which boards of earlier releases take too. Anything else is an operation.
+//! A file passes through the client as an upload. Anything else is an operation.
 
 use crate::backup::places::{self, Found};
 use crate::backup::snapshots::Listing;
@@ -10,7 +10,7 @@ use anyhow::bail;
 use client::{ApiClient, Upload};
 use management::{PutBack, api};
 use model::errdefs::Error;
-use model::{BackupPlace, FileUpload, Node, Protocol, Replace, Timestamp, file_path};
+use model::{BackupPlace, FileUpload, Replace, Timestamp, file_path};
 
 /// The names that are tried for a copy beside today's files.
 const MAX_COPIES: usize = 100;
@@ -102,16 +102,11 @@ pub async fn begin(api_client: &ApiClient, volume: &Place, wanted: Wanted<'_>) -
         bail!("this backup does not contain {from}: check the name, or choose an earlier backup");
     };
     let replace = wanted.if_present == IfPresent::Over;
-    // A board of an earlier release tells no kind, and lists a file as an empty folder.
-    let is_file = listing["Kind"]
-        .as_str()
-        .map_or(listing["Entries"][0].is_null(), |kind| kind == "file");
-    if is_file {
+    if listing["Kind"] == "file" {
         let request = snapshots::read_request(&settings, "file", saved, &from);
         upload(api_client, volume, &request, &to, replace).await?;
         return Ok(Begun::File(to));
     }
-    check_releases(&api_client.get::<Vec<Node>>("/nodes").await?, &from)?;
     Ok(Begun::Operation(PutBack {
         snapshot: wanted.snapshot.to_owned(),
         place: wanted.place,
@@ -171,18 +166,6 @@ fn path_of_copy(path: &str, number: usize) -> String {
     file_path(folder, &name)
 }
 
-/// A leader of an earlier release would refuse the operation as malformed.
-fn check_releases(nodes: &[Node], path: &str) -> Result<(), Error> {
-    let older = nodes.iter().find(|node| node.protocol() == Protocol::V3);
-    older.map_or(Ok(()), |node| {
-        Err(Error::Conflict(format!(
-            "{path} is no single file, and {} runs an older release, which puts back only files. Update that board, or restore the \
-             backup as a new volume",
-            node.description.hostname
-        )))
-    })
-}
-
 async fn upload(
     api_client: &ApiClient,
     volume: &Place,
@@ -238,14 +221,5 @@ mod tests {
         ] {
             assert_eq!(path_of_copy(path, number), copy);
         }
-    }
-
-    #[test]
-    fn a_board_that_puts_back_only_files_is_named() {
-        let mut node = Node::default();
-        "home-2".clone_into(&mut node.description.hostname);
-        node.description.protocol = Some(Protocol::V3);
-        let refusal = check_releases(&[node], "/album").unwrap_err().to_string();
-        assert!(refusal.contains("home-2 runs an older release"), "{refusal}");
     }
 }

@@ -1,10 +1,10 @@
 //! Routes: each name belongs to one service, and none is the web page's. All boards must be able to enforce a route's sign-in.
 
 use model::errdefs::Error;
-use model::settings::{self, ROUTES_PASSWORD, ROUTES_TOKENS};
-use model::{AccessRole, ClusterSpec, Protocol, Service, ServiceId, ServiceSpec};
+use model::settings::{self, ROUTES_PASSWORD};
+use model::{AccessRole, ClusterSpec, Service, ServiceId, ServiceSpec};
 use spec::{LabelOptions, ROUTE_LABEL};
-use state::{Format, View};
+use state::View;
 
 /// Checks that the names of a spec's routes are free. Standalone containers may share a name, as they may share a port: Compose scales and
 /// replaces containers that way.
@@ -16,12 +16,6 @@ pub fn available(
 ) -> Result<(), Error> {
     let options = LabelOptions::checked(&spec.labels);
     check_releases(view, &options)?;
-    let stored = own.and_then(|id| view.service(id));
-    if options.lan_is_exempt
-        && !stored.is_some_and(|old| LabelOptions::checked(&old.spec.labels).lan_is_exempt)
-    {
-        require_protocol_4(view, "the label bramble.sign_in=internet")?;
-    }
     let wanted = options.routes;
     if wanted.is_empty() {
         return Ok(());
@@ -45,7 +39,7 @@ pub fn available(
 }
 
 /// Checks a change of the sign-in's settings. Hashes are salted, so only a client that has a password can compare more than their texts.
-pub(crate) fn check_credentials(view: &View, old: &ClusterSpec, new: &ClusterSpec) -> Result<(), Error> {
+pub(crate) fn check_credentials(old: &ClusterSpec, new: &ClusterSpec) -> Result<(), Error> {
     let sharing = |spec: &ClusterSpec| {
         let record = ROUTES_PASSWORD.get(spec)?;
         AccessRole::ALL
@@ -57,30 +51,7 @@ pub(crate) fn check_credentials(view: &View, old: &ClusterSpec, new: &ClusterSpe
             "routes and the role {role} can't share a password: choose another one"
         )));
     }
-    let [old, new] = [old, new].map(|spec| ROUTES_TOKENS.get(spec).unwrap_or_default());
-    if new.missing_in(&old).next().is_some() {
-        require_protocol_4(view, "tokens")?;
-    }
     Ok(())
-}
-
-/// An older board would lead the household to the administrators' sign-in, and an older leader would tell no board of the apps.
-pub(crate) fn check_household(view: &View, old: &ClusterSpec, new: &ClusterSpec) -> Result<(), Error> {
-    match settings::HOUSEHOLD.is_set(new) && !settings::HOUSEHOLD.is_set(old) {
-        true => require_protocol_4(view, "the household's page"),
-        false => Ok(()),
-    }
-}
-
-fn require_protocol_4(view: &View, feature: &str) -> Result<(), Error> {
-    let older = view.nodes().find(|node| node.protocol() == Protocol::V3);
-    let Some(node) = older.or_else(|| view.manager_before(Format::Claims)) else {
-        return Ok(());
-    };
-    Err(Error::precondition(format!(
-        "board {} runs a release without {feature}, or has a new release on trial: update it first (bramble update)",
-        node.description.hostname
-    )))
 }
 
 /// An incompatible board gets no changes: it would go on serving a route without the sign-in, and take a tunnel's clients for the LAN.

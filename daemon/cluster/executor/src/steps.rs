@@ -9,8 +9,8 @@ use async_trait::async_trait;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use management::{Action, Operation, Progress, StepEvent, StepOutput, StepRequest};
+use model::OperationId;
 use model::errdefs::Error;
-use model::{OperationId, Protocol};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -40,8 +40,6 @@ pub trait Board: Send + Sync + 'static {
     ) -> Result<StepOutput, Error>;
     /// All operations, as a leader with a quorum has them; none while no leader answers.
     async fn operations_by_leader(&self) -> Option<Vec<Operation>>;
-    /// The leader's protocol, if it is known.
-    async fn leader_protocol(&self) -> Option<Protocol>;
 }
 
 /// A step while it runs.

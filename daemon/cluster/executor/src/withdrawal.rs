@@ -4,7 +4,7 @@
 
 use crate::{BackupSlot, Board};
 use management::Operation;
-use model::{Backoff, OperationId, Protocol};
+use model::{Backoff, OperationId};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -42,11 +42,7 @@ async fn is_withdrawn<B: Board>(board: &B, id: &OperationId, number: u32) -> boo
     let Some(operations) = board.operations_by_leader().await else {
         return false;
     };
-    if !is_current(&operations, id, number) {
-        return true;
-    }
-    // A leader of protocol 3 takes the step for ended with its connection, and repeats it by the route for backups.
-    board.leader_protocol().await == Some(Protocol::V3)
+    !is_current(&operations, id, number)
 }
 
 fn is_current(operations: &[Operation], id: &OperationId, number: u32) -> bool {

@@ -5,7 +5,7 @@
 use crate::dependencies;
 use crate::draft::Draft;
 use management::{AppSleep, OperationSpec};
-use model::{NodeId, Protocol, Service, ServiceId, SleepPolicy, Task, UpdateState, first_names};
+use model::{NodeId, Service, ServiceId, SleepPolicy, Task, UpdateState, first_names};
 use spec::{LabelOptions, SleepLabel};
 use state::View;
 use std::collections::{BTreeMap, BTreeSet};
@@ -140,8 +140,7 @@ fn board(view: &View, members: &[&Service]) -> Result<Option<NodeId>, String> {
         .collect();
     let node = match nodes.as_slice() {
         [] => return Ok(None),
-        [node] if node.protocol() >= Protocol::V4 => node,
-        [_] => return Err(format!("{} has an older release", first_names(&names))),
+        [node] => node,
         _ => return Err(format!("it runs on several boards ({})", first_names(&names))),
     };
     let guest = view.tasks_of_node(&node.id).find(|other| {
@@ -168,7 +167,6 @@ mod tests {
         for name in ["a", "b"] {
             let mut node = Node::default();
             (node.id, node.description.hostname) = (name.into(), name.to_owned());
-            node.description.protocol = Some(Protocol::V4);
             all.create(node);
         }
         let web = json!({ "Labels": { SLEEP_LABEL: "1m", "bramble.depends_on": "db" } });
@@ -252,15 +250,10 @@ mod tests {
     }
 
     #[test]
-    fn an_app_sleeps_only_on_one_board_of_this_release() {
+    fn an_app_sleeps_only_on_one_board() {
         let spread = shop(json!({}), "b");
         assert!(may_sleep(&spread, "shop"));
         assert_eq!(obstacle(&spread), "it runs on several boards (a, b)");
-        let view = shop(json!({}), "a");
-        let mut older = Node::clone(view.node(&"a".into()).unwrap());
-        older.description.protocol = Some(Protocol::V3);
-        let view = view.apply(2, Transaction::new().update(older)).unwrap();
-        assert_eq!(obstacle(&view), "a has an older release");
     }
 
     #[test]

@@ -157,7 +157,7 @@ fn a_half_restored_app_stays_down_and_unsaved_even_if_it_is_installed_again() {
 }
 
 #[test]
-fn the_store_keeps_its_format_while_a_board_runs_the_last_release() {
+fn the_store_keeps_its_format_while_the_standby_cannot_read_the_next() {
     let home = &mut Home::new(1, Some(2));
     home.simulated.edit_node(3, |node| {
         (node.membership.standby_id, node.description.protocol) = (Some(7), Some(Protocol::V3));

@@ -1,4 +1,4 @@
-//! Backup steps that end with their leader: its own jobs, the moment of several boards, and the steps of a board of protocol 3.
+//! Backup steps that end with their leader: its own jobs, and the moment of several boards.
 //!
 //! They use the route for backups, whose jobs stop when the connection ends.
 
@@ -28,10 +28,9 @@ fn falls_short(reached: &[Option<Barrier>], answers: &[Answer<'_>], shares: &[(N
 }
 
 impl Backend {
-    /// Runs a step's jobs; without a node, on this board or on those that the step names.
+    /// Runs a step's jobs on this board, or on those that the step names.
     pub(crate) async fn lead_backup_step(
         &self,
-        node: Option<&Node>,
         cluster: &ClusterView,
         operation: &Operation,
         step: &BackupStep,
@@ -73,7 +72,7 @@ impl Backend {
             BackupStep::Forget(_) => requests::with_retention(request, cluster),
             _ => request,
         };
-        let mut answer = self.answer(node, request, step, &report).await?;
+        let mut answer = self.answer(None, request, step, &report).await?;
         answer.next_barrier(&report).await?;
         answer.finish()
     }

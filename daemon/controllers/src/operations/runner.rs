@@ -7,9 +7,9 @@ use containers::Cluster as _;
 use executor::{Leader, Reporter, Runner};
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
-use management::{Action, BackupStep, Operation, OperationSpec, Step, StepEvent, StepOutput, StepRequest};
+use management::{Action, Operation, OperationSpec, Step, StepEvent, StepOutput, StepRequest};
 use manager::{Manager, is_swap};
-use model::{Hidden, Node, OperationId, Protocol};
+use model::{Hidden, Node, OperationId};
 use node::loop_inputs::Inputs;
 use server::Error;
 use server::peers::{Target, calls};
@@ -74,20 +74,8 @@ impl Leader for LocalLeader {
         );
         request.registry_auth = login_for(manager, &operation.id, step);
         if let Action::Backup(work) = &step.action {
-            // The route for backups can't express these.
-            let must_detach = matches!(work, BackupStep::Stage(_) | BackupStep::PutBack(_));
-            let is_detached = node
-                .as_ref()
-                .is_some_and(|node| must_detach || backend.is_me(node) || detaches_backups(node));
-            if !is_detached {
-                return Box::pin(backend.lead_backup_step(
-                    node.as_ref(),
-                    &cluster,
-                    operation,
-                    work,
-                    reporter,
-                ))
-                .await;
+            if node.is_none() {
+                return Box::pin(backend.lead_backup_step(&cluster, operation, work, reporter)).await;
             }
             request.repository = Some(repository_of(&cluster, operation, work)?);
         }
@@ -110,11 +98,6 @@ impl Leader for LocalLeader {
         });
         reporter.follow(&node.description.hostname, events.boxed()).await
     }
-}
-
-/// True if the board performs backup steps by the route for steps. A board on trial may return with protocol 3 at any moment.
-fn detaches_backups(node: &Node) -> bool {
-    node.protocol() >= Protocol::V4 && !node.description.is_on_trial()
 }
 
 /// The registry login of the service whose update pulls an image. The board runs the service, or has its data.

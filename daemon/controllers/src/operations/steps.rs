@@ -8,7 +8,7 @@ use executor::{Board, StepContext};
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use management::{Action, BackupStep, Operation, StepEvent, StepOutput, StepRequest};
-use model::{OperationId, Protocol};
+use model::OperationId;
 use runtime::Held;
 use server::Error;
 use server::peers::{Target, calls};
@@ -104,15 +104,6 @@ impl Board for Backend {
             _ if *self.node.state.borrow() == node::LocalNodeState::Inactive => Some(Vec::new()),
             _ => self.peers().call(Target::Leader, calls::operations()).await.ok(),
         }
-    }
-
-    async fn leader_protocol(&self) -> Option<Protocol> {
-        let leader = self.node.leader()?;
-        if leader == self.node.id() {
-            return Some(Protocol::CURRENT);
-        }
-        let members = self.members().await.ok()?;
-        Some(members.iter().find(|node| node.id.as_str() == leader)?.protocol())
     }
 }
 

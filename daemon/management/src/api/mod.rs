@@ -168,7 +168,7 @@ routes! {
     Admin GET "/bramble/nodes/{id}/files/{volume}" list_files(id, volume; path: &str, after: Option<&str>, search: Option<&str>, unsorted: bool) -> FileListing;
     /// Makes a folder, renames or deletes entries, or sets an entry's attributes.
     Admin POST "/bramble/nodes/{id}/files/{volume}" change_files(id, volume) with (FileChange) -> ();
-    /// The bytes of a file, or at most `length` bytes from `offset`. Boards of protocol 3 always send the whole file.
+    /// The bytes of a file, or at most `length` bytes from `offset`.
     Admin GET "/bramble/nodes/{id}/files/{volume}/content" read_file(id, volume; path: &str, offset: Option<u64>, length: Option<u64>) -> Value;
     /// Writes the body at `offset`, and puts the file in place once it has `size` bytes. Without `offset`, only the status. `replace` is `any`, or the time of the file to replace. `mode` is decimal, and `owner` is `UID:GID`.
     Admin PUT "/bramble/nodes/{id}/files/{volume}/content" write_file(id, volume; path: &str, size: Option<u64>, modified: &str, offset: Option<u64>, replace: Option<&str>, mode: Option<u64>, owner: Option<&str>) -> UploadStatus;

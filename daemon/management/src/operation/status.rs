@@ -57,7 +57,7 @@ pub struct OperationStatus {
 }
 
 impl OperationStatus {
-    /// The state to report. While a board runs 04db3721, an incomplete operation is stored as done, with an error.
+    /// The state to report. Before store format 11, an incomplete operation is stored as done, with an error.
     pub fn reported_state(&self) -> OperationState {
         match self.state {
             OperationState::Done if self.error.is_some() => OperationState::Incomplete,

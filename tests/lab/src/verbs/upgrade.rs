@@ -30,7 +30,7 @@ use inventory::Inventory;
 use operations::Held;
 
 /// The commits of all releases, the oldest first. Their stored state and their backups must open.
-const RELEASES: [&str; 4] = ["cbcde2f", "1af505fb", "97078229", "04db3721"];
+const RELEASES: [&str; 5] = ["cbcde2f", "1af505fb", "97078229", "04db3721", "5eaef471"];
 /// The last release, whose boards must work beside today's.
 pub const RELEASED: &str = RELEASES[RELEASES.len() - 1];
 

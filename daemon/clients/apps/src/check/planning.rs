@@ -82,15 +82,8 @@ impl Check {
             let text = format!("{app} is stopped, and stays so until you start it.");
             self.problems.push(Problem::new(Severity::Note, None, text));
         } else if self.choices.stops_app {
-            self.problems
-                .push(match self.cluster.older_manager("deploying an app stopped") {
-                    Some(refusal) => Problem::error(None, format!("{refusal}.")),
-                    None => Problem::new(
-                        Severity::Note,
-                        None,
-                        format!("{app} will be stopped until you start it."),
-                    ),
-                });
+            let text = format!("{app} will be stopped until you start it.");
+            self.problems.push(Problem::new(Severity::Note, None, text));
         }
         if self.changes_anything() {
             self.problems

@@ -6,7 +6,7 @@ use crate::check::Check;
 use crate::problem::Problem;
 use client::ApiClient;
 use model::errdefs::Error;
-use model::{Availability, Node, NodeState, Protocol, size_in_words};
+use model::{Availability, Node, NodeState, size_in_words};
 
 /// The bytes that stay free, for the files that change during the copy.
 const RESERVE: u64 = 100 << 20;
@@ -29,7 +29,7 @@ pub fn candidates(mut nodes: Vec<Node>, check: &Check, old: &OldProject, wanted:
         let mut with_data = specs().filter(|spec| spec.task_template.volumes().next().is_some());
         node.status.state == NodeState::Ready
             && node.spec.availability == Availability::Active
-            && node.protocol() >= Protocol::V4
+            && node.is_compatible()
             && !node.description.witness
             && wanted.is_none_or(|wanted| node.description.hostname == wanted)
             && with_data.all(|spec| spec::fits(&spec.task_template, &spec.labels, node))

@@ -40,7 +40,7 @@ pub(crate) fn can_nest(app: &str, cluster: &Cluster) -> bool {
         .services_of(app)
         .flat_map(|service| mounts(&service.spec))
         .peekable();
-    current.peek().is_none() && cluster.is_updated() || current.any(is_labelled)
+    current.peek().is_none() || current.any(is_labelled)
 }
 
 /// Mounts other apps' volumes where the file means their folders. Returns what the plan says about these folders.
@@ -187,9 +187,6 @@ impl<'a> Sharing<'a> {
     fn obstacle(&self, index: usize, volume: &str) -> Option<String> {
         let WantedService { key, spec: new, .. } = &self.services[index];
         let current = self.cluster.service(&new.name).map(|service| &service.spec);
-        if !self.cluster.is_updated() {
-            return Some("a board runs an older release. Run bramble update".to_owned());
-        }
         let is_locked_out = |user: &&Service| {
             spec::is_confined(&user.spec.labels) && spec::is_privileged(&new.task_template, &new.labels)
         };

@@ -1,6 +1,6 @@
 use super::*;
 use crate::translate::translate;
-use model::{Node, Protocol};
+use model::Node;
 use serde_json::json;
 
 struct Home {
@@ -18,8 +18,7 @@ struct Home {
 impl Home {
     fn new() -> Self {
         let node = json!({ "Description": { "Engine": { "Labels": { "bramble.system": "1" } } } });
-        let mut node: Node = serde_json::from_value(node).unwrap();
-        node.description.protocol = Some(Protocol::CURRENT);
+        let node: Node = serde_json::from_value(node).unwrap();
         let cluster = Cluster {
             nodes: vec![node],
             ..Cluster::default()
@@ -175,14 +174,14 @@ fn a_subpath_outlasts_the_outer_app_and_its_change_is_a_question() {
     home.deploy("play", "/srv/media");
     home.deploy("get", "/srv/media/films");
     home.cluster.services.remove(0);
-    // A NAS with an earlier release.
+    // A NAS, which does not run the image.
     home.cluster.nodes.push(Node::default());
     home.deploy("get", "/srv/media/films");
     assert_eq!(home.file("get", "a"), Path::new("folder_srv.media/films/a"));
     home.deploy("get", "/srv/media/movies");
     home.has_said("Question");
     home.deploy("music", "/srv/media/music");
-    home.has_said("older release");
+    assert_eq!(home.file("music", "a"), Path::new("folder_srv.media/music/a"));
 }
 
 #[test]

@@ -112,7 +112,6 @@ impl DataFolder {
     async fn copy(&self, api: &ApiClient) -> anyhow::Result<()> {
         println!("Copying {} into the volume {}.", self.shown, self.volume);
         let place = Place::find(api, &self.volume).await?;
-        place.check_archives()?;
         let change = |change: FileChange| change_files(&place.node, &place.volume, &change);
         api.call(change(FileChange::MakeFolder(UNFINISHED.to_owned())))
             .await?;

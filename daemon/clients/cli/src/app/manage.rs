@@ -232,9 +232,7 @@ async fn remove(
     }
     let apps::Removal { operation, volumes } =
         Box::pin(apps::start_removal(api, name, forget, &deleted)).await?;
-    if let Some(id) = &operation {
-        follow_to_success(api, id).await?;
-    }
+    follow_to_success(api, &operation).await?;
     println!("Removed {name}.");
     if !volumes.is_empty() {
         println!(

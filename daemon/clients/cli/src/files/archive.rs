@@ -13,7 +13,6 @@ pub(super) async fn unpack(
     options: &UnpackOptions,
 ) -> anyhow::Result<()> {
     let place = &remote.place;
-    place.check_archives()?;
     let call = management::api::unpack_stored(
         &place.node,
         &place.volume,

@@ -35,7 +35,6 @@ pub(super) async fn run(
     if folder == Path::new("-") {
         return print(remote, path, top.kind).await;
     }
-    remote.keeps_attributes(options)?;
     let name = if top.name.is_empty() {
         &remote.place.volume
     } else {
@@ -86,7 +85,6 @@ async fn print(remote: &Remote<'_>, path: &str, kind: FileKind) -> anyhow::Resul
     if kind != FileKind::Folder {
         return fetch(remote, path, io::stdout()).await;
     }
-    remote.place.check_archives()?;
     ensure!(
         !io::stdout().is_terminal(),
         "{path} is a folder, and comes as a tar archive: redirect the output to a file"

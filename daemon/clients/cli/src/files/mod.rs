@@ -292,7 +292,6 @@ impl Remote<'_> {
         mode: Option<u32>,
         owner: Option<FileOwner>,
     ) -> anyhow::Result<()> {
-        self.place.check_archives()?;
         self.change(FileChange::SetAttributes(
             path,
             FileAttributes {
@@ -302,18 +301,6 @@ impl Remote<'_> {
             },
         ))
         .await
-    }
-
-    /// False, with a warning, if the board's release copies only files and folders. That is an error if owners are asked for.
-    fn keeps_attributes(&self, options: CopyOptions) -> anyhow::Result<bool> {
-        match self.place.check_archives() {
-            Ok(()) => Ok(true),
-            Err(error) if options.owners => Err(error.into()),
-            Err(error) => {
-                eprintln!("warning: {error}");
-                Ok(false)
-            }
-        }
     }
 
     async fn list(&self, path: &str, as_json: bool) -> anyhow::Result<()> {

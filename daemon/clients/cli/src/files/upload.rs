@@ -131,27 +131,21 @@ fn scan(mut open: Vec<(String, PathBuf)>) -> anyhow::Result<Vec<Item>> {
 }
 
 async fn send_all(remote: &Remote<'_>, items: &[Item], options: CopyOptions) -> anyhow::Result<()> {
-    let has_archives = remote.keeps_attributes(options)?;
     let folders: Vec<Bare<'_>> = items
         .iter()
         .filter(|item| item.kind.is_dir())
         .map(|item| (item, None))
         .collect();
-    if has_archives {
-        let refused = send_bare(remote, &folders, options).await?;
-        ensure!(refused == 0, "folders left out: {refused}");
-    } else {
-        for (folder, _) in &folders {
-            remote.change(FileChange::MakeFolder(folder.path.clone())).await?;
-        }
-    }
+    let refused = send_bare(remote, &folders, options).await?;
+    ensure!(refused == 0, "folders left out: {refused}");
+
     let (mut links, mut first_paths) = (Vec::<Bare<'_>>::new(), HashMap::<(u64, u64), &str>::new());
     let (mut uploaded, mut refused) = (0_u64, 0_u64);
     for item in items {
         let first = item
             .identity
             .and_then(|identity| first_paths.get(&identity).copied());
-        if has_archives && (item.kind.is_symlink() || first.is_some()) {
+        if item.kind.is_symlink() || first.is_some() {
             links.push((item, first));
             uploaded += u64::from(first.is_some());
         } else if item.kind.is_file() {
@@ -177,10 +171,9 @@ async fn send_all(remote: &Remote<'_>, items: &[Item], options: CopyOptions) -> 
         }
     }
     show_progress("");
-    if has_archives {
-        // The new entries have changed their folders' times.
-        refused += send_bare(remote, &[links, folders].concat(), options).await?;
-    }
+
+    // The new entries have changed their folders' times.
+    refused += send_bare(remote, &[links, folders].concat(), options).await?;
     println!("Files uploaded: {uploaded}");
     ensure!(refused == 0, "files left out: {refused}");
     Ok(())

@@ -17,9 +17,6 @@ use model::errdefs::{Error, Reason};
 use model::{AccessRole, Service, ServiceSpec, UPDATE_LABEL};
 use spec::owner_settings::{self, REACH_LABEL};
 
-const OLD_LEADER: &str = "Nothing was saved: the leader runs an earlier release, which changes one service at a time. Update the boards, or \
-     save each service's changes separately.";
-
 /// A valid edit, with the service that it changes.
 #[derive(Clone)]
 struct Step<'a> {
@@ -168,14 +165,10 @@ async fn review(engine: &ApiClient, steps: &[Step<'_>]) -> Result<DeploymentRevi
     if let ([only], [step, ..]) = (deployment.services.as_slice(), steps) {
         return Box::pin(apps::check_service(engine, Some(step.service), &only.spec)).await;
     }
-    let review = engine.call(api::check_deployment(&deployment)).await?;
-    match review.consequences.is_some() {
-        true => Ok(review),
-        false => Err(Error::invalid(OLD_LEADER)),
-    }
+    engine.call(api::check_deployment(&deployment)).await
 }
 
-/// A single service takes Docker's route, which leaders of all releases have.
+/// A single service takes Docker's route.
 async fn commit(engine: &ApiClient, deployment: &Deployment) -> Result<(), Error> {
     let [
         DeployedService {

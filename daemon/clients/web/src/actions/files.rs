@@ -12,8 +12,7 @@ use client::Upload;
 use management::{Import, OperationSpec, api};
 use model::errdefs::{Error, Reason};
 use model::{
-    AccessRole, BackupPlace, FileAttributes, FileChange, FileOwner, FileUpload, Protocol, Replace, Timestamp,
-    file_path,
+    AccessRole, BackupPlace, FileAttributes, FileChange, FileOwner, FileUpload, Replace, Timestamp, file_path,
 };
 use workflows::files::Place;
 use workflows::put_back::{self, Begun, IfPresent, Wanted};
@@ -61,7 +60,6 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         }
         "play" => play(context, &place, path).await?,
         "set-permissions" => {
-            place.check_archives()?;
             change(FileChange::SetAttributes(path.to_owned(), permissions(form)?)).await?;
             "The permissions are saved.".into()
         }
@@ -114,11 +112,6 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
 async fn play(context: &Context, place: &Place, path: &str) -> Result<Reply, Error> {
     let media_type =
         media::video_type(path).ok_or_else(|| Error::Invalid(format!("{path} is not a video.")))?;
-    if place.protocol < Protocol::V4 {
-        return Err(Error::Conflict(
-            "The volume's board runs an older release. Update that board, or download the video.".to_owned(),
-        ));
-    }
     let call = api::list_files(&place.node, &place.volume, path, None, None, true);
     let size = context.engine.call(call).await?.entry.size;
     let video = Video {

@@ -9,7 +9,7 @@ use crate::html::deletion;
 use crate::place::file_link;
 use management::api;
 use model::errdefs::Error;
-use model::{FileChange, FileKind, Protocol, file_path};
+use model::{FileChange, FileKind, file_path};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use workflows::files::Place;
 
@@ -94,12 +94,13 @@ pub(super) async fn remove(context: &Context, selection: Selection, form: &Field
 
 fn removals(selection: &Selection, entries: &Entries) -> Vec<FileChange> {
     let paths = Vec::from_iter(entries.keys().map(|name| file_path(&selection.folder, name)));
-    // `RemoveAll` syncs the whole disk, and release 04db3721 lacks it.
-    match paths.len() > 1 && selection.place.protocol >= Protocol::V4 {
-        true => paths
-            .chunks(BATCH)
-            .map(|batch| FileChange::RemoveAll(batch.to_vec()))
-            .collect(),
-        false => paths.into_iter().map(FileChange::Remove).collect(),
+    // `RemoveAll` syncs the whole disk.
+    if paths.len() <= 1 {
+        return paths.into_iter().map(FileChange::Remove).collect();
     }
+
+    let batches = paths.chunks(BATCH);
+    batches
+        .map(|batch| FileChange::RemoveAll(batch.to_vec()))
+        .collect()
 }

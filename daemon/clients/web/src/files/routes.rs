@@ -4,16 +4,12 @@ use crate::downloads::{OPAQUE, attachment};
 use crate::form::Fields;
 use crate::page::Page;
 use crate::refusal::Refusal;
-use axum::body::Body;
 use axum::extract::{Path, RawQuery, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
-use futures::TryStreamExt as _;
 use management::api;
 use std::sync::Arc;
-use tokio::io::AsyncReadExt as _;
-use tokio_util::io::{ReaderStream, StreamReader};
 
 /// The first `length` bytes of a file, for `assets/pictures.js`.
 pub(crate) async fn content(
@@ -27,13 +23,7 @@ pub(crate) async fn content(
     let length = query.text("length").parse().unwrap_or(u64::MAX);
     let call = api::read_file(&node, &volume, query.raw("path"), None, Some(length));
     let body = engine.answer(call).await?.into_body();
-    Ok(attachment("content", OPAQUE, truncated(body, length)))
-}
-
-/// Release 04db3721 ignores the length, and sends the whole file.
-pub(super) fn truncated(body: Body, length: u64) -> Body {
-    let reader = StreamReader::new(body.into_data_stream().map_err(std::io::Error::other));
-    Body::from_stream(ReaderStream::with_capacity(reader.take(length), 64 << 10))
+    Ok(attachment("content", OPAQUE, body))
 }
 
 /// Unpacks an archive, and passes the board's lines of progress on to `assets/unpack.js`.

@@ -1,11 +1,11 @@
 use super::selection::Selection;
-use super::{media, routes, zip};
+use super::{media, zip};
 use crate::form::Fields;
 use axum::Router;
-use axum::body::{Body, to_bytes};
+use axum::body::to_bytes;
 use axum::http::{StatusCode, Uri};
 use client::ApiClient;
-use model::{AccessRole, Protocol};
+use model::AccessRole;
 use serde_json::json;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -39,7 +39,6 @@ fn selection(form: &str) -> Selection {
     let place = Place {
         node: "n1".to_owned(),
         volume: "photos".to_owned(),
-        protocol: Protocol::V3,
     };
     Selection::of(place, &Fields::parse(form.as_bytes()))
 }
@@ -93,12 +92,6 @@ async fn a_file_that_is_rewritten_or_cut_short_fails_its_archive() {
 fn names_in_archives_are_valid_on_windows() {
     assert_eq!(zip::portable("Küste/12:30 ..\\a"), "Küste/12%3A30 ..%5Ca");
     assert_eq!(zip::portable(&model::file_name_text(b"caf\xe9")), "caf%E9");
-}
-
-#[tokio::test]
-async fn the_whole_file_of_an_older_board_is_cut_short() {
-    let body = routes::truncated(Body::from("abcdef"), 2);
-    assert_eq!(to_bytes(body, 9).await.unwrap(), "ab");
 }
 
 #[test]

@@ -210,9 +210,6 @@ impl Spot<'_> {
 
     /// `assets/unpack.js` submits the form.
     fn unpacking(&self, folder: &str) -> Markup {
-        if self.place.check_archives().is_err() {
-            return html! { p.note { "To unpack this archive, update the volume's board." } };
-        }
         let action = format!(
             "/unpack/{}/{}",
             escape(&self.place.node),

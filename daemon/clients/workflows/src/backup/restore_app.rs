@@ -6,8 +6,7 @@ use anyhow::{Context as _, ensure};
 use client::ApiClient;
 use management::{AppStatus, RestoreApp, api};
 use model::{
-    AppSnapshot, BackupPlace, MountPoint, Node, NodeId, NodeState, Protocol, Service, ServiceId, SnapshotTag,
-    Task,
+    AppSnapshot, BackupPlace, MountPoint, Node, NodeId, NodeState, Service, ServiceId, SnapshotTag, Task,
 };
 use serde_json::Value;
 
@@ -165,7 +164,6 @@ async fn assign(
         }
     }
     notices.extend(moment.unmounted.iter().map(unmounted_notice));
-    check_releases(&nodes, &snapshots)?;
     // Each notice so far names a volume that is not restored.
     let is_partial = !notices.is_empty() || !app.shared_volumes.is_empty();
     notices.extend(app.backup_gaps(&|time| time.strftime("on %Y-%m-%d %H:%M UTC").to_string()));
@@ -192,20 +190,6 @@ fn unmounted_notice(snapshot: &Snapshot) -> String {
     format!(
         "{name} is not among the app's data now, and stays as it is. To take it back too: bramble restore --volume {name} --snapshot {id} --replace"
     )
-}
-
-/// A leader of an earlier release ignores a snapshot's `source`, and would fail after it has replaced the other volumes.
-fn check_releases(nodes: &[Node], snapshots: &[AppSnapshot]) -> anyhow::Result<()> {
-    let is_older = |node: &&Node| node.manager_status.is_some() && node.protocol() < Protocol::V4;
-    if let Some(older) = nodes.iter().find(is_older) {
-        ensure!(
-            snapshots.iter().all(|one| one.source.is_none()),
-            "the manager {} runs an older release, which can't restore the app's anonymous volumes: update that board, or restore \
-             single volumes with --volume. Nothing was changed",
-            older.description.hostname
-        );
-    }
-    Ok(())
 }
 
 /// The restore of an anonymous volume into the volume that its user has at that path today. A service gets a named volume there.
@@ -286,27 +270,4 @@ async fn in_container(
         }
     }
     Ok(None)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_renamed_volume_needs_managers_of_this_release() {
-        let is_possible = |protocol, source: Option<&str>| {
-            let mut node = Node {
-                manager_status: Some(model::ManagerStatus::default()),
-                ..Node::default()
-            };
-            node.description.protocol = Some(protocol);
-            let snapshot = AppSnapshot {
-                source: source.map(str::to_owned),
-                ..AppSnapshot::default()
-            };
-            check_releases(&[node], &[snapshot]).is_ok()
-        };
-        assert!(is_possible(Protocol::V3, None) && is_possible(Protocol::V4, Some("a")));
-        assert!(!is_possible(Protocol::V3, Some("a")));
-    }
 }

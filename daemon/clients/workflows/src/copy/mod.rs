@@ -72,7 +72,6 @@ impl Copier<'_> {
     /// # Errors
     /// If the source can't be read, the volume can't be written, or a connection stays lost.
     pub async fn pass(&self, pass: Pass, progress: &dyn Fn(Progress)) -> Result<Progress> {
-        self.target.check_archives()?;
         // The app is down during the last pass, so the caller must learn of a failure at once.
         let mut delays = RETRY_DELAYS.into_iter().filter(|_| pass == Pass::Live);
         loop {

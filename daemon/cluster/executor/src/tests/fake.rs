@@ -8,7 +8,7 @@ use management::{
     Action, Operation, OperationSpec, Progress, Step, StepEvent, StepOutput, StepRequest, Waiting,
 };
 use model::errdefs::Error;
-use model::{OperationId, Protocol, Timestamp};
+use model::{OperationId, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,8 +26,7 @@ pub struct State {
     term: u32,
     /// None while the board is off.
     daemon: Option<Daemon>,
-    /// The leader's protocol; none without a leader.
-    pub leader: Option<Protocol>,
+    has_leader: bool,
     /// The outcomes that the current leader knows.
     outcomes: BTreeMap<(OperationId, u32), StepEvent>,
     /// The interruptions that any leader has seen.
@@ -73,7 +72,7 @@ impl Cluster {
     pub fn elect(&self) -> Runner {
         self.0.send_modify(|state| {
             state.term += 1;
-            state.leader = Some(Protocol::CURRENT);
+            state.has_leader = true;
             state.outcomes.clear();
         });
         let (cluster, term) = (self.clone(), self.0.borrow().term);
@@ -83,7 +82,7 @@ impl Cluster {
     }
 
     pub fn kill(&self, leader: Runner) {
-        self.0.send_modify(|state| state.leader = None);
+        self.0.send_modify(|state| state.has_leader = false);
         drop(leader);
     }
 
@@ -215,11 +214,9 @@ impl Board for FakeBoard {
 
     async fn operations_by_leader(&self) -> Option<Vec<Operation>> {
         let state = self.cluster.0.borrow();
-        state.leader.map(|_| state.operations.values().cloned().collect())
-    }
-
-    async fn leader_protocol(&self) -> Option<Protocol> {
-        self.cluster.0.borrow().leader
+        state
+            .has_leader
+            .then(|| state.operations.values().cloned().collect())
     }
 }
 

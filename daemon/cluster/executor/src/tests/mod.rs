@@ -4,7 +4,6 @@ mod fake;
 
 use fake::{CHUNKS, Cluster};
 use management::{Action, BackupStep, Restore, Save, StepEvent, StepOutput};
-use model::Protocol;
 use model::errdefs::Error;
 
 const UNDO: Action = Action::Settle { committed: false };
@@ -124,17 +123,6 @@ async fn a_current_step_keeps_the_slot_while_another_waits() {
         cluster.log(),
         ["restore begins", "restore ends", "backup begins", "backup ends"]
     );
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_step_stops_under_a_leader_of_protocol_3_and_can_be_repeated() {
-    let (cluster, leader) = under_way("restore", restore()).await;
-    cluster.kill(leader);
-    cluster.0.send_modify(|state| state.leader = Some(Protocol::V3));
-    cluster.until(|state| state.log.len() == 2).await;
-    assert_eq!(cluster.log(), ["restore begins", "restore stops"]);
-    let _leader = cluster.elect();
-    assert_eq!(cluster.outcome("restore", 1).await, done());
 }
 
 #[tokio::test(start_paused = true)]

@@ -124,9 +124,6 @@ async fn serve(
     // Ends the subscriptions of the session that this one replaces.
     inner.logs.session_ended(&node);
     inner.reported.take_inventory(&node, None);
-    inner
-        .reported
-        .forget_usage_after_rollback(&inner.store.view(), &node);
     inner.reported.assume_restart(&node);
     inner
         .reported

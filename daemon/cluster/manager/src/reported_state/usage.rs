@@ -1,19 +1,12 @@
 //! Reports on the memory, processor time and disk space that boards use.
 
 use super::ReportedState;
+use model::NodeId;
 use model::usage::BoardUsage;
-use model::{NodeId, Protocol};
 use state::View;
 use std::sync::Arc;
 
 impl ReportedState {
-    /// Drops the figures of a board that has returned with an older release, which would never replace them.
-    pub fn forget_usage_after_rollback(&self, view: &View, node: &NodeId) {
-        if view.node(node).is_some_and(|node| node.protocol() < Protocol::V4) {
-            self.take_usage(view, node, None);
-        }
-    }
-
     /// Takes a board's measurements; none forgets the last ones.
     pub fn take_usage(&self, view: &View, node: &NodeId, usage: Option<BoardUsage>) {
         let mut inner = self.inner.lock();

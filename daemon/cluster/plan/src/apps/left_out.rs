@@ -5,7 +5,7 @@ use super::{anonymous, scope};
 use crate::draft::Draft;
 use crate::new_task;
 use management::App;
-use model::{Contents, Mount, Protocol, Service, Task};
+use model::{Contents, Mount, Service, Task};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -90,19 +90,8 @@ pub(crate) fn of_member(draft: &Draft<'_>, app: &App, member: &Service, data: &A
             ))
         };
         all.extend(anonymous::targets(app, member).into_iter().map(phrase));
-    } else if anonymous::prepared_tasks(draft, member).any(|task| has_unreported_volumes(draft, task)) {
-        all.push(LeftOut::needed(format!(
-            "the anonymous volumes of {name} (its board runs an older release)"
-        )));
     }
     all
-}
-
-/// A board of an earlier release saves anonymous volumes, but does not say whose they are.
-fn has_unreported_volumes(draft: &Draft<'_>, task: &Task) -> bool {
-    let board = task.node_id.as_ref().and_then(|node| draft.node(node));
-    board.is_some_and(|board| board.protocol() < Protocol::V4)
-        && anonymous::candidates(draft, task).any(|volume| volume.contents == Contents::Files)
 }
 
 fn of_mount(

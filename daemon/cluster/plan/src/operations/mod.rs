@@ -49,7 +49,7 @@ use crate::{Reason, Reports};
 use claims::Conflict;
 use failure::Failure;
 use management::{Operation, OperationSpec, OperationStatus, Phase, Step, StepOutput};
-use model::{Node, NodeId, NodeState, OperationId, Protocol, Timestamp};
+use model::{Node, NodeId, NodeState, OperationId, Timestamp};
 use rand::Rng;
 use state::{Format, View};
 use std::sync::Arc;
@@ -265,11 +265,10 @@ fn check_managers(draft: &Draft<'_>, format: Format) -> Result<(), String> {
         .map_or(Ok(()), |board| Err(older_release(&board)))
 }
 
-/// Checks that all boards can read what this release adds to operations: workers list operations too, for their page.
+/// Checks that the store can take format 11. A board on trial may return to any earlier release, as a
+/// single board may skip releases.
 fn check_release(draft: &Draft<'_>) -> Result<(), String> {
-    check_managers(draft, Format::Claims)?;
-    let older = draft.nodes().find(|node| node.protocol() == Protocol::V3);
-    older.map_or(Ok(()), |node| Err(older_release(&node.description.hostname)))
+    check_managers(draft, Format::Claims)
 }
 
 fn older_release(board: &str) -> String {

@@ -7,7 +7,7 @@
 //! The commit makes the new copies authoritative. The scheduler moves the services' tasks after them, and standalone containers are
 //! recreated on the new board. A move to another disk of the same board changes no placement: the board switches to the new files while syncing.
 
-use super::{Failure, Next, Outcome, absence, check_managers, followers, present, stops};
+use super::{Failure, Next, Outcome, absence, followers, present, stops};
 use crate::board_constraints::{names, retarget, retarget_service};
 use crate::draft;
 use crate::draft::Draft;
@@ -15,7 +15,6 @@ use crate::local_volumes::{self, Sharing};
 use crate::scheduler;
 use management::{Action, Move, Operation, OperationSpec, Phase, Step, Transfer};
 use model::{Contents, Node, NodeId, ServiceId, Task, TaskState};
-use state::Format;
 
 pub(super) fn title(draft: &Draft<'_>, spec: &Move) -> String {
     let (from, to) = (draft.node_name(&spec.from), draft.node_name(&spec.to));
@@ -214,10 +213,8 @@ pub(super) fn next(
         Phase::Copying => {
             // The copy may have taken hours.
             check_move(draft, spec, operation.is_automatic)?;
-            // The board stops all containers at once, so dependants stop first. A leader of 04db3721 could not go on without a step.
-            if !stops::dependants_in_move(draft, spec).is_empty()
-                && check_managers(draft, Format::Claims).is_ok()
-            {
+            // The board stops all containers at once, so dependants stop first.
+            if !stops::dependants_in_move(draft, spec).is_empty() {
                 return Ok(Next::Phase(Phase::Stopping, None));
             }
             (Phase::Stopping, Step::on(&from.id, Action::Stop(transfer)))

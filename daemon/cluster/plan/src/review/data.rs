@@ -1,4 +1,4 @@
-//! Whether each program keeps its files, and has them to itself. The rules on single specs are in `spec`, for clients of an earlier leader.
+//! Whether each program keeps its files, and has them to itself. The rules on single specs are in `spec`.
 
 use super::existing_data::{data_of, is_plain_volume};
 use super::{Places, Proposal, Way, Written, place_in_project};

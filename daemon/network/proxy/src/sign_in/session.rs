@@ -32,7 +32,7 @@ impl Sessions {
         ))
     }
 
-    /// The value of a session's cookie. Boards of protocol 3, which know no sign-outs, refuse it because of the nonce.
+    /// The value of a session's cookie.
     pub fn sign(&self, id: SessionId, scope: Scope<'_>) -> String {
         let signature = BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&self.0, claim(scope, id).as_bytes()));
         format!("{}.{signature}.{}", id.end, id.nonce)

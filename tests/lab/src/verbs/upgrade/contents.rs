@@ -5,6 +5,7 @@ const FIRST: usize = 0;
 pub const FIRST_WITH_BACKUPS: usize = 1;
 const FIRST_WITH_APPS: usize = 2;
 const FIRST_WITH_WHOLE_APPS: usize = 3;
+const FIRST_WITH_CLAIMS: usize = 4;
 
 /// The port of the service `pages`, which serves the volume's file, the secret and the config.
 pub const PORT: u16 = 8080;
@@ -86,6 +87,36 @@ const CONTENTS: &[Content] = &[
         ask: "bramble app ls | grep notes",
         answer: "stopped",
         ..SAVED
+    },
+    Content {
+        since: FIRST_WITH_CLAIMS,
+        make: "docker service update -d --label-add bramble.sleep=24h range",
+        ask: "docker service inspect --format {{.Spec.Labels}} range",
+        answer: "bramble.sleep:24h",
+        ..SAVED
+    },
+    Content {
+        since: FIRST_WITH_CLAIMS,
+        make: "bramble swarm settings household=notes",
+        ask: "bramble swarm settings | grep household",
+        answer: "notes",
+        ..SAVED
+    },
+    Content {
+        since: FIRST_WITH_CLAIMS,
+        make: "mkdir -p shelf/apps; echo 'services: { web: { image: \"nginx:1.10\" } }' >shelf/apps/wiki.yaml; \
+               tar czf shelf/apps.tar.gz -C shelf apps; busybox httpd -p 8099 -h shelf; \
+               bramble store add family http://10.9.0.11:8099/apps.tar.gz",
+        ask: "bramble store ls",
+        answer: "family",
+        ..SAVED
+    },
+    Content {
+        since: FIRST_WITH_CLAIMS,
+        make: "bramble app deploy gone --file notes.yaml --env PASSWORD=hunter2; bramble app rm gone --yes",
+        ask: "bramble operation ls | grep gone",
+        answer: "done",
+        is_saved: false,
     },
     // The target stays although its test fails. The image's name is stored too, but can't be shown without containerd's files.
     Content {

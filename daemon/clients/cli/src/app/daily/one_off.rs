@@ -2,7 +2,7 @@
 
 use super::process::{Process, Signals, exit_code, window_size};
 use crate::terminal::show_progress;
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use clap::Args;
 use client::ApiClient;
 use futures::TryStreamExt as _;
@@ -96,14 +96,6 @@ impl OneOff {
         let Process { app, service, .. } = &self.process;
         let programs = apps::programs(api, app, std::slice::from_ref(service)).await?;
         let source = &programs.first().context("the service was removed")?.full_name;
-        let nodes: Vec<model::Node> = api.get("/nodes").await?;
-        let leader = nodes
-            .iter()
-            .find(|node| node.manager_status.as_ref().is_some_and(|manager| manager.leader));
-        ensure!(
-            leader.is_none_or(|leader| leader.protocol() >= model::Protocol::V4),
-            "the leader runs an older release, which lacks bramble app run: update the boards, or use bramble app exec"
-        );
         let name = format!("{source:.50}-run-{:08x}", rand::random::<u32>());
         let call = post(format!("/containers/create?name={name}")).with(&self.request(source));
         show_progress(&format!("creating the container {name}"));

@@ -194,7 +194,7 @@ impl Job {
         let api = &self.cluster;
         let operation = match retry(|| apps::start_removal(api, &self.name, true, &[]), drop).await {
             Err(error) if client::is_missing(&error) => None,
-            removal => removal?.operation,
+            removal => Some(removal?.operation),
         };
         if let Some(id) = operation {
             let ended = Watch::new(api, id.as_str()).ended().await?;

@@ -170,7 +170,7 @@ fn hold(draft: &mut Draft<'_>, snapshots: Vec<HeldSnapshot>) {
     let mut held = draft.backup_setting(first, HELD).unwrap_or_default();
     held.insert(snapshots);
     draft.set_backup_setting(first, HELD, held.into_setting());
-    // A leader of protocol 3 knows no holds, and prunes nothing without KEEP.
+    // A board on trial may return to a release that knows no holds, and that prunes nothing without KEEP.
     if draft.manager_before(Format::Claims).is_some() {
         let keep = draft
             .backup_secret(first)

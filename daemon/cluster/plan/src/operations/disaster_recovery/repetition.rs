@@ -8,7 +8,7 @@ use crate::draft::Draft;
 use crate::operations::{backups, check_release};
 use management::{Operation, Recovery, RestoreCluster};
 use model::settings::backup::ID;
-use model::{BackupPlace, Node, NodeId, NodeState, Protocol, Timestamp, first_names};
+use model::{BackupPlace, Node, NodeId, NodeState, Timestamp, first_names};
 use rand::Rng;
 use state::View;
 
@@ -75,7 +75,7 @@ impl RestoringBoard {
         };
         if *leader != self.node {
             // The leader of an earlier release would replace its store.
-            let can_decide = |node: &&Node| node.id == *leader && node.protocol() >= Protocol::V4;
+            let can_decide = |node: &&Node| node.id == *leader && node.is_compatible();
             let leader = self.members.iter().find(can_decide).ok_or(
                 "this board is in the saved cluster, which is running: update its boards (bramble update), and type the command on a \
                  manager. Nothing was changed",

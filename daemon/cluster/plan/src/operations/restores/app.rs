@@ -6,7 +6,8 @@
 //! ```
 //! Nothing is changed before the phase `restoring`. From `stopping` on, the orchestrator holds the tasks that mount the volumes ([`stops`]).
 //!
-//! Boards of 04db3721 can't stage. Beside them the app stops first, and all its volumes are replaced in the phase `restoring`.
+//! Staging needs store format 11. Without that format the app stops first, and all its volumes are replaced
+//! in the phase `restoring`.
 
 use super::snapshots::{self, homes, is_replicated, offered, remaining, restore_of};
 use super::{has_failed_over, restored_by, swap};
@@ -224,7 +225,7 @@ pub(in crate::operations) fn undo(
 /// Returns the advice.
 fn keep_stopped(draft: &mut Draft<'_>, operation: &Operation, spec: &RestoreApp) -> Option<String> {
     let name = swap::app_of(draft, operation, spec).filter(|_| spec.volumes.len() > 1)?;
-    // A leader of 04db3721 may have issued the steps.
+    // A restore that 04db3721 has stored lacks the mark.
     swap::mark_if_at_risk(draft, operation, spec);
     let mut app = draft.app(&name);
     let advice =
