@@ -37,12 +37,11 @@ const CONTAINER: [(&str, &str, Convert); 22] = [
 ];
 
 /// Of two keys for one field, the later wins.
-const TASK: [(&str, &str, Convert); 17] = [
+const TASK: [(&str, &str, Convert); 16] = [
     ("sysctls", "ContainerSpec.Sysctls", same),
     ("cpus", "Resources.Limits.NanoCPUs", nano_cpus),
     ("mem_limit", "Resources.Limits.MemoryBytes", number),
     ("mem_reservation", "Resources.Reservations.MemoryBytes", number),
-    ("mem_swappiness", "Resources.MemorySwappiness", number),
     ("pids_limit", "Resources.Limits.Pids", number),
     (
         "deploy.resources.limits.cpus",
@@ -106,11 +105,16 @@ const FULFILLED: [&str; 6] = [
 ];
 
 /// Beginnings of keys without effect whose loss is harmless, or for which there is advice. Other keys get a plain warning.
-const WITHOUT_EFFECT: [(&str, Severity, &str); 12] = [
+const WITHOUT_EFFECT: [(&str, Severity, &str); 13] = [
     ("annotations", Severity::Note, ""),
     ("blkio_config", Severity::Note, ": disks are shared evenly"),
     ("cpu", Severity::Note, ": limit the processor time with cpus"),
     ("develop", Severity::Note, ": it is for docker compose watch"),
+    (
+        "mem_swappiness",
+        Severity::Note,
+        ": limit the swap with memswap_limit",
+    ),
     ("oom_kill_disable", Severity::Note, ": use oom_score_adj"),
     ("storage_opt", Severity::Note, ""),
     (

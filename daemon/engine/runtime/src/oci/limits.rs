@@ -75,7 +75,7 @@ pub fn usage(task: &Task, sysinfo: SysInfo) -> Result<LinuxResources, Error> {
             .set_quota(Some(quota));
         resources.set_cpu(Some(cpu));
     }
-    resources.set_memory(memory(&requirements, sysinfo, task.is_standalone())?);
+    resources.set_memory(memory(&requirements, sysinfo));
     if let Some(limit) = limits.pids.filter(|pids| *pids != 0) {
         let mut pids = LinuxPids::default();
         pids.set_limit(limit);
@@ -91,42 +91,31 @@ fn positive(value: Option<i64>) -> Option<i64> {
     value.filter(|value| *value > 0)
 }
 
-fn memory(
-    requirements: &ResourceRequirements,
-    sysinfo: SysInfo,
-    is_standalone: bool,
-) -> Result<Option<LinuxMemory>, Error> {
+/// Settings that the kernel lacks are left out, as Docker does: otherwise a task could not run on this board.
+fn memory(requirements: &ResourceRequirements, sysinfo: SysInfo) -> Option<LinuxMemory> {
     if !sysinfo.limits_memory {
-        // As Docker does: otherwise a service with a memory limit could not run on such a board.
-        return Ok(None);
+        return None;
     }
+
     let mut memory = LinuxMemory::default();
     let limits = requirements.limits.as_ref();
     if let Some(limit) = positive(limits.and_then(|limits| limits.memory_bytes)) {
-        // As much swap as memory if nothing is said (Docker's): a limit must not end up in the board's swap.
-        // Where swap can't be limited, nothing has to be done for -1, which is no limit.
-        let asked = requirements
-            .swap_bytes
-            .filter(|swap| *swap >= 0 || sysinfo.limits_swap);
-        let swap = asked.or(sysinfo.limits_swap.then_some(limit));
-        let total = |swap: i64| if swap < 0 { -1 } else { limit.saturating_add(swap) };
-        memory.set_limit(Some(limit)).set_swap(swap.map(total));
+        memory.set_limit(Some(limit));
+
+        // Docker's default is as much swap as memory. A negative value lifts the limit.
+        let swap = requirements.swap_bytes.unwrap_or(limit);
+        let total = if swap < 0 { -1 } else { limit.saturating_add(swap) };
+        memory.set_swap(sysinfo.limits_swap.then_some(total));
     }
+
     let reserved = requirements.reservations.as_ref();
     memory.set_reservation(positive(reserved.and_then(|reserved| reserved.memory_bytes)));
-    // A standalone container's creator got a warning; a service's task is rejected on such a board.
-    let swappiness = requirements
-        .memory_swappiness
-        .and_then(|value| u64::try_from(value).ok());
-    if let Some(swappiness) = swappiness.filter(|_| !(is_standalone && sysinfo.cgroup_v2)) {
-        if sysinfo.cgroup_v2 {
-            return Err(Error::Fatal(
-                "memory swappiness can't be set on this board: cgroup v2 does not support it".to_owned(),
-            ));
-        }
-        memory.set_swappiness(Some(swappiness));
+
+    if !sysinfo.cgroup_v2 {
+        let swappiness = requirements.memory_swappiness;
+        memory.set_swappiness(swappiness.and_then(|value| u64::try_from(value).ok()));
     }
-    Ok(Some(memory).filter(|memory| *memory != LinuxMemory::default()))
+    Some(memory).filter(|memory| *memory != LinuxMemory::default())
 }
 
 /// The limit of open files without `--ulimit`. containerd's own may be a billion, and programs size tables by it or loop over it.

@@ -232,15 +232,31 @@ fn a_limit_of_memory_is_one_of_swap_too() {
 }
 
 #[test]
-fn options_that_boards_lack_are_refused() {
-    let swappy = ResourceRequirements {
-        memory_swappiness: Some(10),
-        ..Default::default()
-    };
-    let refused = spec_of(ContainerSpec::default(), Some(swappy))
-        .unwrap_err()
-        .to_string();
-    assert!(refused.contains("swappiness"), "{refused}");
+fn a_service_runs_without_the_memory_settings_that_its_kernel_lacks() {
+    let resources = json!({ "Limits": { "MemoryBytes": 100 }, "SwapBytes": 50, "MemorySwappiness": 10 });
+    let task = serde_json::from_value(json!({ "Spec": { "Resources": resources } })).unwrap();
+
+    for (cgroup_v2, limits_swap, expected) in [
+        (
+            false,
+            true,
+            json!({ "limit": 100, "swap": 150, "swappiness": 10 }),
+        ),
+        (true, true, json!({ "limit": 100, "swap": 150 })),
+        (true, false, json!({ "limit": 100 })),
+    ] {
+        let sysinfo = SysInfo {
+            cgroup_v2,
+            limits_swap,
+            limits_memory: true,
+            ..SysInfo::default()
+        };
+        assert_eq!(json!(limits::usage(&task, sysinfo).unwrap().memory()), expected);
+    }
+}
+
+#[test]
+fn an_unknown_capability_is_refused() {
     let unheard_of = ContainerSpec {
         capability_add: strings(&["FLY"]),
         ..Default::default()
