@@ -86,10 +86,7 @@ impl<'a> Appliance<'a> {
             root: board.hardware(),
             confirming: None,
         };
-        let autoboot = "[all]\ntryboot_a_b=1\nboot_partition=2\n[tryboot]\nboot_partition=3\n";
         for (path, text, mode) in [
-            ("boot/firmware/autoboot.txt", autoboot, 0o644),
-            ("dev/virtio-ports/org.bramble.firmware", "", 0o644),
             ("slots/A", version, 0o644),
             ("usr/bin/rauc", RAUC, 0o755),
             ("usr/bin/systemctl", SYSTEMCTL, 0o755),

@@ -131,11 +131,7 @@ impl<'a> Project<'a> {
 
 #[test]
 fn a_compose_file_is_deployed_changed_and_rolled_back() -> Result<()> {
-    let lab = &Lab::prepare("compose-apps", 2)?;
-    // As on Bramble's image.
-    lab.add_to_cards("[labels]\n\"bramble.system\" = \"1\"")?;
-    lab.start_all()?;
-    lab.ready()?;
+    let lab = &Lab::up("compose-apps", 2)?;
     let shop = &Project::new(lab, lab.board(2))?;
     fs::create_dir_all(shop.folder.join("conf"))?;
     lab.part("what is missing", || missing_inputs_are_named(shop))?;

@@ -16,6 +16,7 @@ mod backup_servers;
 mod backup_warnings;
 mod bad_input;
 mod board;
+mod board_memory;
 mod card;
 mod cards;
 mod certificates;

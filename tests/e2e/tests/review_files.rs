@@ -12,11 +12,7 @@ const IDLE: &str = "image: busybox, stop_signal: SIGKILL, command: sleep 100000"
 
 #[test]
 fn files_keep_their_meaning() -> Result<()> {
-    let lab = &Lab::prepare("review-files", 2)?;
-    // As on Bramble's image, which can't keep files in /srv.
-    lab.add_to_cards("[labels]\n\"bramble.system\" = \"1\"")?;
-    lab.start_all()?;
-    lab.ready()?;
+    let lab = &Lab::up("review-files", 2)?;
     let project = &Project::new(lab, lab.board(manager_and_worker(lab).0))?;
     Repository::init(lab, project.board)?;
     lab.part("a tag that has moved", || an_app_keeps_its_digest(project))?;

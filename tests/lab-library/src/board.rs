@@ -50,6 +50,9 @@ pub struct Board {
 }
 
 impl Board {
+    /// A new board's memory in MiB: what the firmware and the kernel leave of a Pi's 4 GB.
+    pub const MEMORY: u64 = 3793;
+
     pub(crate) fn new(lab: &Name, number: usize, options: &Options) -> Result<Self> {
         let name = format!("board-{number}");
         let sandbox = Sandbox {
@@ -130,8 +133,8 @@ impl Board {
         self.lab.board_dir(self.number).join("state")
     }
 
-    /// The folder that the board takes for the kernel's files about its hardware (`sys/class/thermal/…`). It is empty until a test
-    /// puts files there.
+    /// The folder that the board takes for the kernel's files about its hardware (`sys/class/thermal/…`). It has only
+    /// the image's files until a test adds others.
     pub fn hardware(&self) -> PathBuf {
         self.lab.hardware(self.number)
     }

@@ -155,14 +155,23 @@ impl Group {
         anyhow::bail!("no hierarchy counts CPU time")
     }
 
-    /// Limits the memory of everything in the group.
-    pub fn cap_memory(&self, bytes: u64) -> Result<()> {
+    /// Makes the groups, and finds the file with their memory limit.
+    fn memory_limit_file(&self) -> Result<Option<PathBuf>> {
         self.create()?;
         let mut files = self
             .dirs()
             .flat_map(|dir| ["memory.limit_in_bytes", "memory.max"].map(|file| dir.join(file)));
-        let file = files.find(|file| file.exists());
-        let file = file.context("no hierarchy limits memory")?;
+        Ok(files.find(|file| file.exists()))
+    }
+
+    /// False on a kernel without the memory controller, such as that of Raspberry Pi OS by default.
+    pub fn limits_memory(&self) -> Result<bool> {
+        Ok(self.memory_limit_file()?.is_some())
+    }
+
+    /// Limits the memory of everything in the group.
+    pub fn cap_memory(&self, bytes: u64) -> Result<()> {
+        let file = self.memory_limit_file()?.context("no hierarchy limits memory")?;
         fs::write(&file, bytes.to_string()).with_context(|| format!("cannot write {}", file.display()))
     }
 

@@ -190,6 +190,12 @@ fn create_board(lab: &Lab, number: usize, key: &str) -> Result<()> {
         fs::create_dir_all(name.far_sockets())?;
         std::os::unix::fs::symlink(&socket, name.socket(number))?;
     }
+
+    board.write_image_files()?;
+    if board.group().limits_memory()? {
+        board.cap_memory(Board::MEMORY)?;
+    }
+
     let cluster = name.to_string();
     let config = Config {
         cluster: (!lab.options().by_hand).then_some((cluster.as_str(), key)),

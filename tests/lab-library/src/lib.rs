@@ -52,6 +52,7 @@ pub mod setup;
 mod silence;
 mod ssh_server;
 pub mod stores;
+mod system;
 mod timeout;
 
 pub use backups::Repository;

@@ -2,6 +2,7 @@
 //!
 //! Without a common limit, a hungry container makes the kernel drop the daemon's program pages long before it kills anything.
 
+use crate::usage::Groups;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -12,9 +13,10 @@ const RESERVE: u64 = 224 << 20;
 /// The share of a minute, in percent, in which all containers that want to run wait for memory.
 const LASTING_PRESSURE: f64 = 10.0;
 
-/// The board's memory, in bytes.
+/// The board's memory, in bytes. For a daemon in a container, that is the container's limit. Blocks.
 pub(crate) fn total() -> Option<u64> {
-    nix::sys::sysinfo::sysinfo().ok().map(|info| info.ram_total())
+    let physical = nix::sys::sysinfo::sysinfo().ok()?.ram_total();
+    Some(Groups::below(Path::new("/")).total(physical))
 }
 
 /// The reserve on a board with Bramble's image. A board of 512 MB leaves half to its containers.

@@ -30,6 +30,8 @@ impl Demo {
             docker: false,
             routed: false,
             card: Vec::new(),
+            memory: None,
+            own_system: false,
             which: self.which,
         }
         .make()?;

@@ -31,6 +31,12 @@ pub struct Up {
     /// Append this line to every board's bramble.toml; may be repeated
     #[arg(long, value_name = "LINE")]
     pub card: Vec<String>,
+    /// Give each board so many MiB of memory, in place of the 3793 of a Pi of 4 GB
+    #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u64).range(128..=1 << 30))]
+    pub memory: Option<u64>,
+    /// Make the boards PCs with their owner's system, in place of boards with Bramble's image
+    #[arg(long)]
+    pub own_system: bool,
     #[command(flatten)]
     pub which: Which,
 }
@@ -72,6 +78,15 @@ impl Up {
             self.boards
         );
         self.card.iter().try_for_each(|line| lab.add_to_cards(line))?;
+        for board in lab.boards() {
+            if let Some(mebibytes) = self.memory {
+                board.cap_memory(mebibytes)?;
+            }
+            if self.own_system {
+                board.use_own_system()?;
+            }
+        }
+
         lab.start_all()?;
         if !lab.by_hand() {
             let mut display = Display::new(since, self.boards);

@@ -1,6 +1,7 @@
 //! `docker stats`: from control groups of either version, and the counters of a container's interfaces.
 
 use crate::sleep::Work;
+use crate::usage::Groups;
 use model::{LocalSample, Timestamp};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -25,7 +26,7 @@ pub(super) fn sample(root: &Path, group: &str, pid: u32) -> LocalSample {
         .filter(|line| line.starts_with("cpu") && !line.starts_with("cpu "));
     sample.processors = processors.count() as u64;
     let whole = keyed(&text(&root.join("proc/meminfo")).replace(':', ""));
-    let whole = whole.get("MemTotal").copied().unwrap_or(0) * 1024;
+    let whole = Groups::below(root).total(whole.get("MemTotal").copied().unwrap_or(0) * 1024);
     read_group(&mut sample, root, group);
     // No limit is a very large number in version 1 and a word in version 2: then it is all that the board has.
     if sample.memory.2 == 0 || sample.memory.2 > whole {

@@ -30,7 +30,7 @@ pub(super) struct BoardCounters {
 }
 
 /// The control groups of a file system.
-pub(super) struct Groups<'a> {
+pub(crate) struct Groups<'a> {
     root: &'a Path,
     is_unified: bool,
 }
@@ -51,8 +51,13 @@ impl<'a> Groups<'a> {
         })
     }
 
+    /// The part of the machine's memory that the top group may use.
+    pub fn total(&self, physical: u64) -> u64 {
+        physical.min(self.limit(""))
+    }
+
     /// None without a memory controller. `physical`: the machine's memory.
-    pub fn board(&self, physical: u64) -> Option<BoardCounters> {
+    pub(super) fn board(&self, physical: u64) -> Option<BoardCounters> {
         let top = |name: &str| self.file("memory", "", name);
         // In a container, the top group is not the kernel's root, and /proc/meminfo describes the host.
         let (has_controller, is_contained) = match self.is_unified {
@@ -72,7 +77,7 @@ impl<'a> Groups<'a> {
                 physical.saturating_sub(kilobytes.get("MemAvailable:")? * 1024)
             }
         };
-        let total = physical.min(self.limit(""));
+        let total = self.total(physical);
         let (resident, swapped) = self.memory(CONTAINERS);
         Some(BoardCounters {
             total,

@@ -4,11 +4,10 @@ mod counters;
 mod disks;
 mod trend;
 
-pub(crate) use counters::Counters;
+pub(crate) use counters::{Counters, Groups};
 
 use crate::engine::Engine;
 use crate::{memory, oci};
-use counters::Groups;
 use disks::DiskMeter;
 use fsutil::space::Space;
 use model::usage::{BoardUsage, RunState, TaskUsage, usable_memory};

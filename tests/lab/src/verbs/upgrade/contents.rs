@@ -105,7 +105,7 @@ const CONTENTS: &[Content] = &[
     Content {
         since: FIRST_WITH_CLAIMS,
         make: "mkdir -p shelf/apps; echo 'services: { web: { image: \"nginx:1.10\" } }' >shelf/apps/wiki.yaml; \
-               tar czf shelf/apps.tar.gz -C shelf apps; busybox httpd -p 8099 -h shelf; \
+               touch shelf/apps/wiki.toml; tar czf shelf/apps.tar.gz -C shelf apps; busybox httpd -p 8099 -h shelf; \
                bramble store add family http://10.9.0.11:8099/apps.tar.gz",
         ask: "bramble store ls",
         answer: "family",
