@@ -1,7 +1,7 @@
 //! Backup jobs, each in its own process.
 
 use crate::lines::Lines;
-use backup::job::{EXIT_UNREACHABLE, Job};
+use backup::job::{EXIT_UNREACHABLE, Job, WARNING};
 use backup::place::Way;
 use bytes::{Bytes, BytesMut};
 use futures::future::OptionFuture;
@@ -69,7 +69,9 @@ impl Process {
         let reason = tokio::spawn(async move {
             let (mut lines, mut last) = (BufReader::new(errors).lines(), String::new());
             while let Ok(Some(line)) = lines.next_line().await {
-                if !line.trim().is_empty() {
+                if let Some(warning) = line.strip_prefix(WARNING) {
+                    tracing::warn!(warning, "a backup job reported a problem");
+                } else if !line.trim().is_empty() {
                     last = line;
                 }
             }

@@ -180,13 +180,19 @@ async fn connect(config: &Config) -> Result<Client, OpenError> {
     Ok(client)
 }
 
-/// Reads what the kernel can do for containers, and warns if it can't limit their memory.
+/// Reads what the kernel can do for containers, and warns if it can't limit or watch their memory.
 fn read_sysinfo(containerd: Option<i32>) -> SysInfo {
     let sysinfo = SysInfo::read(containerd);
     if !sysinfo.limits_memory {
         tracing::warn!(
             "this board's kernel has no memory controller, so containers' memory limits have no effect: add cgroup_enable=memory \
              to the kernel command line (/boot/firmware/cmdline.txt) and restart the board"
+        );
+    }
+    if crate::memory::lacks_pressure_readings() {
+        tracing::warn!(
+            "this board's kernel does not measure memory pressure, so the condition memory-pressure is never \
+             reported: add psi=1 to the kernel command line (/boot/firmware/cmdline.txt) and restart the board"
         );
     }
     sysinfo

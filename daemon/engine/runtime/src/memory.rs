@@ -83,6 +83,11 @@ pub fn is_under_pressure() -> bool {
     fs::read_to_string(Path::new(CONTAINERS).join("memory.pressure")).is_ok_and(|text| is_lasting(&text))
 }
 
+/// True if the kernel has cgroup v2 with PSI turned off, which is Raspberry Pi OS's default. Blocks.
+pub(crate) fn lacks_pressure_readings() -> bool {
+    is_unified() && fs::read("/proc/pressure/memory").is_err()
+}
+
 fn is_lasting(pressure: &str) -> bool {
     let full = pressure.lines().find_map(|line| line.strip_prefix("full "));
     let share = full.and_then(|full| {

@@ -11,6 +11,7 @@ use crate::folder::Folder;
 use crate::kind::Kind;
 use crate::moment::Moment;
 use crate::place::{Place, Way};
+use crate::priority::{at_usual_priority, enter_background};
 use crate::progress::Report;
 use crate::repository::{create, files, open, open_prepared, prepare};
 use crate::restore::{Reuse, StagedRestore};
@@ -19,7 +20,7 @@ use crate::save::{Saved, Saving};
 use crate::ssh::Ssh;
 use crate::storage::Storage;
 use rustic_core::jiff::Timestamp;
-use rustix::process::{Resource, getpid, getrlimit, setpriority_process, setrlimit};
+use rustix::process::{Resource, getpid, getrlimit, setrlimit};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -36,11 +37,8 @@ const STACK_SIZE: usize = 64 << 20;
 pub const CONTROL_GROUP: &str = "BRAMBLE_JOB_CGROUP";
 /// The exit code after [`Error::Unreachable`]: `EX_TEMPFAIL` of sysexits.h.
 pub const EXIT_UNREACHABLE: u8 = 75;
-/// The weight that every container has, and the job's.
-const USUAL_WEIGHT: u32 = 100;
-const IDLE_WEIGHT: u32 = 5;
-/// The lowest priority.
-const IDLE: i32 = 19;
+/// The prefix of a line on standard error that is meant for the daemon's log, and is not a failure's reason.
+pub const WARNING: &str = "job warning: ";
 
 /// A job. It contains the repository's key, so it can't be logged.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -363,27 +361,6 @@ fn write_line(line: &Value) -> Result<(), Error> {
     written.map_err(|error| Error::Failed(format!("reporting to the daemon: {error}")))
 }
 
-fn write_to_group(file: &str, value: u32) {
-    if let Some(group) = std::env::var_os(CONTROL_GROUP) {
-        let _ = std::fs::write(std::path::Path::new(&group).join(file), value.to_string());
-    }
-}
-
-/// The niceness only counts within a control group, and the weights between groups.
-fn set_priority(niceness: i32, weight: u32) {
-    let _ = setpriority_process(None, niceness);
-    write_to_group("cpu.weight", weight);
-    write_to_group("io.weight", weight);
-}
-
-/// For work that decides how long containers are paused. New threads inherit this thread's priority.
-fn at_usual_priority<T>(work: impl FnOnce() -> T) -> T {
-    set_priority(0, USUAL_WEIGHT);
-    let result = work();
-    set_priority(IDLE, IDLE_WEIGHT);
-    result
-}
-
 /// A backup keeps the busy files of all its volumes open.
 fn allow_more_open_files() {
     let mut limit = getrlimit(Resource::Nofile);
@@ -393,8 +370,7 @@ fn allow_more_open_files() {
 
 /// None of this is needed for the job itself.
 fn yield_to_others() {
-    write_to_group("cgroup.procs", std::process::id());
-    set_priority(IDLE, IDLE_WEIGHT);
+    enter_background();
     let _ = std::fs::write("/proc/self/oom_score_adj", "900");
     if let Ok(all) = sched_getaffinity(Some(getpid())) {
         let mut some = CpuSet::new();

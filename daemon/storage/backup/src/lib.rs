@@ -17,6 +17,7 @@
 //!                                 ├─ rest: on another board, or on a server of restic's protocol
 //!                                 ├─ s3: in a bucket
 //!                                 └─ sftp ── ssh: on a server that people log in to
+//!  priority: a job's share of the processors and disks
 //!  copy ── source, target, metadata: a folder that another board gets as it is, without a repository
 //! ```
 //! `rustic_core` has the formats, opens repositories, and prunes. This crate must not know volumes, containers or the cluster.
@@ -45,6 +46,7 @@ mod open_files;
 mod packs;
 mod parallel;
 pub mod place;
+mod priority;
 mod problems;
 mod progress;
 mod prune;
