@@ -24,6 +24,6 @@ pub use card::{CARD_BYTES, Card, Fat, raw_image};
 pub use console::last_line;
 pub use machine::Machine;
 pub use player::Ended;
-pub use qemu::{Hardware, Kind};
+pub use qemu::{BootDisk, Hardware, Kind};
 pub use registry::Registry;
 pub use site::Site;

@@ -373,7 +373,7 @@ fn device_tree(
             tree
         }
     };
-    tell_choice(&tree, choice, parts.hardware.model)?;
+    tell_choice(&tree, choice, parts.hardware)?;
     Ok(tree)
 }
 

@@ -38,6 +38,8 @@ pub struct Hardware {
     pub processors: u32,
     /// Memory in MiB.
     pub memory: u32,
+    /// The disk that has the image. A Pi 3 always starts from its card.
+    pub boot_disk: BootDisk,
     /// True if an empty USB disk is plugged in.
     pub has_usb_disk: bool,
     /// True if it knows the time at its start. A Pi has no such clock, and its kernel starts in 1970.
@@ -46,6 +48,37 @@ pub struct Hardware {
 
 /// The file of a machine's USB disk, beside its card.
 pub(super) const USB_DISK: &str = "usb.img";
+
+/// The kinds of disk that a machine can start from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BootDisk {
+    /// An SD card, for which `virt` has a virtio disk.
+    Card,
+    /// An NVMe disk.
+    Nvme,
+    /// A disk at a USB 3 port.
+    Usb,
+}
+
+impl BootDisk {
+    /// QEMU's device in `virt`.
+    fn device(self) -> &'static str {
+        match self {
+            BootDisk::Card => "virtio-blk-pci,drive=card",
+            BootDisk::Nvme => "nvme,drive=card,serial=bramble",
+            BootDisk::Usb => "usb-storage,drive=card",
+        }
+    }
+
+    /// The firmware's number for the disk, as in the EEPROM's `BOOT_ORDER`.
+    fn boot_mode(self) -> u32 {
+        match self {
+            BootDisk::Card => 1,
+            BootDisk::Usb => 4,
+            BootDisk::Nvme => 6,
+        }
+    }
+}
 
 /// QEMU's machines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,6 +97,7 @@ impl Hardware {
         model: Model::Pi4,
         processors: 2,
         memory: 1024,
+        boot_disk: BootDisk::Card,
         has_usb_disk: false,
         has_clock: false,
     };
@@ -79,6 +113,7 @@ impl Hardware {
         model: Model::Pi3,
         processors: 4,
         memory: 1024,
+        boot_disk: BootDisk::Card,
         has_usb_disk: false,
         has_clock: false,
     };
@@ -192,7 +227,10 @@ impl Boot {
                         "",
                     ),
                 ]);
-                add(["-device".as_ref(), "virtio-blk-pci,drive=card".as_ref()]);
+                if self.hardware.has_usb_disk || self.hardware.boot_disk == BootDisk::Usb {
+                    add(["-device".as_ref(), "qemu-xhci".as_ref()]);
+                }
+                add(["-device".as_ref(), self.hardware.boot_disk.device().as_ref()]);
                 add([
                     "-device".as_ref(),
                     // Nobody starts from the network, and not every machine has the program for it.
@@ -204,7 +242,6 @@ impl Boot {
                         "-drive".as_ref(),
                         &file("id=usb,if=none,format=raw,cache=unsafe,file=", &disk, ""),
                     ]);
-                    add(["-device".as_ref(), "qemu-xhci".as_ref()]);
                     add(["-device".as_ref(), "usb-storage,drive=usb".as_ref()]);
                 }
                 add(["-device".as_ref(), "virtio-rng-pci".as_ref()]);
@@ -275,9 +312,12 @@ fn add_led(tree: &str) -> Result<()> {
 }
 
 /// Tells the kernel what the firmware chose, as the Pi's does.
-pub(super) fn tell_choice(device_tree: &Path, choice: Choice, model: Model) -> Result<()> {
+pub(super) fn tell_choice(device_tree: &Path, choice: Choice, hardware: Hardware) -> Result<()> {
     let tree = device_tree.to_str().context("the path is not UTF-8")?;
-    for (name, number) in choice.facts(model) {
+    let mut facts = choice.facts(hardware.model);
+    facts.push(("boot-mode", hardware.boot_disk.boot_mode()));
+
+    for (name, number) in facts {
         call(
             "fdtput",
             &[

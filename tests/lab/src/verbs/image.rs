@@ -1,6 +1,7 @@
 //! `cargo lab image`
 
 pub(super) mod boot;
+mod boot_disks;
 mod checks;
 pub(super) mod cluster;
 mod cuts;
@@ -64,6 +65,8 @@ pub enum Part {
     Boot,
     /// Three machines with the same card on one LAN form a cluster and run a service with three replicas
     Cluster,
+    /// Two machines boot from an NVMe and a USB disk, form a cluster, and run a service with a memory limit
+    BootDisks,
     /// Two machines: `docker compose` on a board, and `.local` names there and in containers
     Shell,
     /// Three cards written by Raspberry Pi Imager form a cluster; another user's card only joins when invited
@@ -145,6 +148,7 @@ impl Part {
         match self {
             Part::Boot => boot::boot(task, story),
             Part::Cluster => cluster::cluster(task, story),
+            Part::BootDisks => boot_disks::boot_disks(task, story),
             Part::Shell => shell::shell(task, story),
             Part::Imager => imager::imager(task, story),
             Part::Status => status::status(task, story),
