@@ -22,6 +22,9 @@ jobs:
     environment: ${{ github.ref_type == 'tag' && 'release' || '' }}
     permissions:
       contents: read
+    outputs:
+      is-rebuild: ${{ steps.rebuild.outputs.is-rebuild }}
+      last-kernel: ${{ steps.kernel.outputs.artifact-id }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -30,6 +33,22 @@ jobs:
           RELEASE_KEY: ${{ github.ref_type == 'tag' && secrets.RELEASE_KEY || '' }}
           IS_PRIVATE: ${{ github.event.repository.private }}
         run: .github/scripts/build-release --check
+      - id: rebuild
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          if [[ $GITHUB_REF =~ ^refs/tags/v[0-9]+(\.[0-9]+){3}$ ]]; then
+            echo is-rebuild=true >>"$GITHUB_OUTPUT"
+            .github/scripts/last-kernel kernel.tar
+          fi
+      - id: kernel
+        uses: actions/upload-artifact@v6
+        with:
+          name: last-kernel
+          path: kernel.tar
+          overwrite: true
+          if-no-files-found: ignore
 
   daemon:
     needs: check
@@ -77,7 +96,7 @@ jobs:
           if-no-files-found: error
 
   files:
-    needs: [daemon, amd64]
+    needs: [check, daemon, amd64]
     runs-on: ubuntu-24.04
     container: rust:1.95.0-bookworm
     timeout-minutes: 60
@@ -98,14 +117,21 @@ jobs:
         with:
           name: amd64
           path: target/amd64
+      - if: needs.check.outputs.last-kernel != ''
+        uses: actions/download-artifact@v7
+        with:
+          artifact-ids: ${{ needs.check.outputs.last-kernel }}
+          path: target/last
       - run: image/build --install-tools
       - name: Run image/release
         env:
           RELEASE_KEY: ${{ github.ref_type == 'tag' && secrets.RELEASE_KEY || '' }}
+          LAST_KERNEL: ${{ needs.check.outputs.last-kernel != '' && 'target/last/kernel.tar' || '' }}
         run: |
           # The checkout belongs to the runner's user, not to the container's.
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          exec .github/scripts/build-release --daemon target/daemon/bramble --amd64 target/amd64/bramble --output target/files
+          exec .github/scripts/build-release --daemon target/daemon/bramble --amd64 target/amd64/bramble \
+            --last-kernel "$LAST_KERNEL" --output target/files
       # A release that fails image/test may contain a secret, so only a rehearsal's files are kept then.
       - id: upload
         if: success() || (failure() && github.ref_type == 'branch')
@@ -181,13 +207,13 @@ jobs:
 
   # After `files`, so that its tools can't replace a daemon before the signing.
   advisories:
-    needs: files
+    needs: [check, files]
     uses: ./.github/workflows/advisories.yml
     permissions:
       contents: read
     with:
       # A weekly rebuild has the crates that boards already run, and must still bring them Debian's fixes.
-      only-warn: ${{ github.ref_type == 'tag' && github.event_name == 'workflow_dispatch' }}
+      only-warn: ${{ needs.check.outputs.is-rebuild == 'true' || (github.ref_type == 'tag' && github.event_name == 'workflow_dispatch') }}
 
   publish:
     needs: [files, last, try, advisories]

@@ -65,7 +65,9 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
           TAG: ${{ steps.plan.outputs.last }}
-        run: gh release download "$TAG" --pattern '*.packages.txt' --pattern '*-aarch64' --dir latest
+        run: |
+          gh release download "$TAG" --pattern '*.packages.txt' --pattern '*-aarch64' --dir latest
+          .github/scripts/last-kernel latest/kernel.tar
       - uses: actions/upload-artifact@v6
         with:
           name: latest
@@ -93,7 +95,9 @@ jobs:
           path: target/latest
       - id: compare
         run: |
-          image/build --base raspberrypi --version today --compress none --install-tools --daemon target/latest/*-aarch64
+          set -- --daemon target/latest/*-aarch64
+          [ ! -e target/latest/kernel.tar ] || set -- "$@" --last-kernel target/latest/kernel.tar
+          image/build --base raspberrypi --version today --compress none --install-tools "$@"
           diff target/latest/*.packages.txt target/image/work/packages.txt || echo changed=true >>"$GITHUB_OUTPUT"
 
   # The same commit under the tag vVERSION.DATE. release.yml tries its files before it publishes them, as a pre-release if the
@@ -107,12 +111,13 @@ jobs:
       actions: write
       contents: write
     steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
       - env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
           LATEST: ${{ needs.latest.outputs.tag }}
           NEXT: ${{ needs.latest.outputs.next }}
-        run: |
-          commit=$(gh api "repos/$GH_REPO/commits/$LATEST" --jq .sha)
-          gh api "repos/$GH_REPO/git/refs" --raw-field "ref=refs/tags/$NEXT" --raw-field "sha=$commit"
-          gh workflow run release.yml --ref "$NEXT"
+          REBUILD_TOKEN: ${{ secrets.REBUILD_TOKEN }}
+        run: .github/scripts/start-rebuild "$LATEST" "$NEXT"

@@ -7,6 +7,7 @@ import pathlib
 import shutil
 import subprocess
 import tempfile
+import time
 import unittest
 
 REPOSITORY = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -23,6 +24,7 @@ install -D "$cert" "$work/tree/etc/bramble/update.pem"
 install -D /dev/null "$work/tree/usr/lib/systemd/system/bramble.service"
 echo card | tee "$work/packages.txt" "$output/$name.img" ${bundle:+"$output/$name.raucb"} "$output/build.log"
 echo "$key $pi_mirror $releases" >"$output/options"
+cp "${last_kernel:-/dev/null}" "$work/kernel.tar"
 (compress_card)
 publish_card
 """
@@ -30,15 +32,32 @@ publish_card
 NOTICES = """#!/bin/sh
 od --address-radix n --format u1 --skip-bytes 18 --read-bytes 1 "$1" | tee "$2/NOTICES.txt" >"$2/sbom.cdx.json"
 """
-# The three queries of .github/scripts. Any other one fails.
+# The calls of .github/scripts. Any other one fails.
 GH = """#!/bin/sh
 [ -z "$OFFLINE" ] || exit 1
 case $* in
 "release list --exclude-drafts "*"select(.isLatest).tagName") echo "$LATEST" ;;
 "release list --exclude-drafts "*".[].tagName") printf '%s\\n' $TAGS ;;
 "release download --pattern *.packages.txt --output -") echo "$PACKAGES" ;;
+"release view --json assets "*) printf '%s\\n' $ASSETS ;;
+"release download --pattern *.kernel.tar --output "*) echo kernel >"$6" ;;
+"api repos/me/bramble/commits/"*) echo " $TAGS " | grep -qF " ${2##*/} " && echo c0ffee ;;
+"api repos/me/bramble/git/refs "*) [ "$GH_TOKEN" = "$MAY_TAG" ] && echo "gh: $4 $6" ;;
+"workflow run release.yml --ref "*) [ -z "$DISABLED" ] && echo "gh: run $5" ;;
 *) exit 2 ;;
 esac
+"""
+# The build's steps around the choice of a kernel. Arguments: the folder image, a folder to work in, and --last-kernel.
+CHOOSE_KERNEL = """set -euo pipefail
+image=$1 work=$2 last_kernel=$3 cache=$2/cache mirror=unused SOURCE_DATE_EPOCH=0
+for part in say packages kernel_delay; do . "$image/lib/$part.sh"; done
+: >"$work/status"
+apt_for "$work/status" trixie
+echo "deb [trusted=yes] copy:$work/archive ./" >"$work/apt/sources.list"
+fetch openssl '?name(^linux-image)'
+choose_kernel
+mkdir "$work/tree"
+unpack "$work/tree"
 """
 
 
@@ -107,6 +126,7 @@ class Release(unittest.TestCase):
         for name in ("NOTICES.txt", "sbom.cdx.json"):
             self.assertEqual([int(files.pop(f"bramble-1.2.0-{architecture}.{name}")) for architecture in ("arm64", "amd64")], [183, 62])
         self.assertEqual(sorted(files), ["bramble-1.2.0-aarch64", "bramble-1.2.0-debian.img.xz", "bramble-1.2.0-debian.raucb", "bramble-1.2.0.img.xz",
+                                         "bramble-1.2.0.kernel.tar",
                                          "bramble-1.2.0.packages.txt", "bramble-1.2.0.raucb", "bramble-catalog.tar.gz", "bramble-catalog.tar.gz.sig", "bramble.raucb",
                                          "bramble.rpi-imager-manifest", "bramble.service", "bramble.svg", "bramble_1.2.0_amd64.deb",
                                          "bramble_1.2.0_arm64.deb", "update.pem"])
@@ -122,6 +142,14 @@ class Release(unittest.TestCase):
         for folder, is_offered in {"image.release": True, "image.release-debian": False}.items():
             listed = json.loads((self.clone / "target" / folder / "bramble.rpi-imager-manifest").read_text())
             self.assertEqual("pi5-64bit" in listed["os_list"][0]["devices"], is_offered)
+
+    def test_a_rebuild_passes_the_last_kernel_on(self):
+        """The next rebuild needs the packages again."""
+        self.assert_refused("--last-kernel ../kernel.tar: no such file", "--last-kernel", "../kernel.tar")
+
+        self.shell("echo kernel >../kernel.tar")
+        self.assertEqual(self.release("--last-kernel", "../kernel.tar").returncode, 0)
+        self.shell("cmp ../kernel.tar target/publish/v1.2.0/bramble-1.2.0.kernel.tar")
 
     def test_a_development_package_is_older_than_its_release_and_leaves_the_kernel_alone(self):
         """The image's settings for panics and swap would be wrong on a PC."""
@@ -279,3 +307,89 @@ class Rebuilds(unittest.TestCase):
             self.assertEqual("::warning::" in done.stderr, last != latest)
         done = self.script("weekly-plan", TAGS="v1.0.0-rc.1")
         self.assertEqual((done.returncode, done.stdout), (0, ""))
+
+    def test_only_a_release_without_its_kernel_lifts_the_delay(self):
+        """An unreachable server must not."""
+        file = self.place / "kernel.tar"
+        self.assertEqual(self.script("last-kernel", file, OFFLINE="yes").returncode, 1)
+
+        done = self.script("last-kernel", file, ASSETS="bramble.raucb")
+        self.assertEqual((done.returncode, "::warning::" in done.stdout, file.exists()), (0, True, False))
+
+        self.script("last-kernel", file, ASSETS="bramble-1.2.0.kernel.tar bramble.raucb")
+        self.assertEqual(file.read_text(), "kernel\n")
+
+    def start(self, **variables):
+        """Starts a rebuild. Only the token in MAY_TAG can create its tag."""
+        usual = {"GH_REPO": "me/bramble", "GH_TOKEN": "own", "TAGS": "v1.2.0"}
+        return self.script("start-rebuild", "v1.2.0", "v1.2.0.7", **usual | variables)
+
+    def test_a_rebuild_starts_once_with_either_token(self):
+        """GitHub itself starts the workflow for a tag from a personal token."""
+        tag = "gh: ref=refs/tags/v1.2.0.7 sha=c0ffee"
+        run = "gh: run v1.2.0.7"
+        for variables, calls in (({"MAY_TAG": "own"}, [tag, run]),
+                                 ({"MAY_TAG": "personal", "REBUILD_TOKEN": "personal"}, [tag]),
+                                 ({"TAGS": "v1.2.0 v1.2.0.7"}, [run])):
+            done = self.start(**variables)
+            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+            self.assertEqual([line for line in done.stdout.splitlines() if line.startswith("gh:")], calls)
+
+    def test_a_refused_rebuild_prints_the_command_to_run_by_hand(self):
+        """Also with a token that has expired."""
+        push = "git push origin c0ffee:refs/tags/v1.2.0.7"
+        run = "gh workflow run release.yml --repo me/bramble --ref v1.2.0.7"
+        for variables, command in (({}, push), ({"REBUILD_TOKEN": "expired"}, push),
+                                   ({"MAY_TAG": "own", "DISABLED": "yes"}, run)):
+            done = self.start(**variables)
+            self.assertEqual(done.returncode, 1)
+            self.assertRegex(done.stdout, f"::error::.*{command}\n")
+
+
+class KernelDelay(unittest.TestCase):
+    """The real apt, with archives in which the kernel and a package of Debian's have the same version."""
+
+    def build(self, version, days, last_kernel=""):
+        """Unpacks an archive whose packages are so many days old. Returns the build's folder."""
+        work = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="bramble-kernel-")))
+        (work / "archive").mkdir()
+        for name in ("linux-image-rpi-v8", f"linux-image-{version}+rpt-rpi-v8", "openssl"):
+            self.add_package(work, name, version, time.time() - days * 86400)
+
+        subprocess.run(["bash", "-c", CHOOSE_KERNEL, "build", REPOSITORY / "image", work, last_kernel],
+                       env={"PATH": os.environ["PATH"]}, capture_output=True, text=True, check=True)
+        return work
+
+    def add_package(self, work, name, version, uploaded):
+        """The package has one file, which is named like the package's line in the build's list."""
+        control = f"Package: {name}\nVersion: 1:{version}\nArchitecture: arm64\n"
+        (work / name / "DEBIAN").mkdir(parents=True)
+        (work / name / "DEBIAN/control").write_text(control)
+        (work / name / f"{name} 1:{version} arm64").touch()
+
+        file = work / f"archive/{name}.deb"
+        subprocess.run(["dpkg-deb", "--build", work / name, file], capture_output=True, check=True)
+        os.utime(file, (uploaded, uploaded))
+
+        digest = hashlib.sha256(file.read_bytes()).hexdigest()
+        with (work / "archive/Packages").open("a") as index:
+            index.write(f"{control}Filename: {file.name}\nSize: {file.stat().st_size}\nSHA256: {digest}\n\n")
+
+    def test_a_new_kernel_waits_three_weeks_and_debians_packages_do_not(self):
+        """The first build is a release, and each rebuild gets the kernel of the build before."""
+        last_kernel = ""
+        for newest, days, kernel in (("6.18.1", 0, "6.18.1"), ("6.18.2", 6, "6.18.1"),
+                                     ("6.18.3", 20, "6.18.1"), ("6.18.3", 21, "6.18.3")):
+            work = self.build(newest, days, last_kernel)
+            last_kernel = work / "kernel.tar"
+
+            wanted = [f"linux-image-{kernel}+rpt-rpi-v8 1:{kernel} arm64",
+                      f"linux-image-rpi-v8 1:{kernel} arm64", f"openssl 1:{newest} arm64"]
+            self.assertEqual((work / "chosen").read_text().splitlines(), wanted)
+            self.assertEqual(sorted(os.listdir(work / "tree")), wanted)
+
+    def test_a_file_without_a_kernel_is_refused(self):
+        """The image would have no kernel at all."""
+        with self.assertRaises(subprocess.CalledProcessError) as failure:
+            self.build("6.18.1", 0, REPOSITORY / "LICENSE")
+        self.assertIn("has no package linux-image-rpi-v8", failure.exception.stderr)

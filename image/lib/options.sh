@@ -24,6 +24,8 @@ usage: image/build --base raspberrypi|debian|raspios=FILE [options]
                         a snapshot mirror of a past day reproduces that day's image
   --pi-mirror URL       mirror of Raspberry Pi's packages (default: Raspberry Pi's own archive)
   --pi-key FINGERPRINT  the key that signs them (default: Raspberry Pi's)
+  --last-kernel FILE    a release's bramble-VERSION.kernel.tar, whose kernel is kept until Raspberry Pi's
+                        newest has been in the archive for three weeks
   --releases URL        where boards look for the bundle of a newer release (default: nowhere)
   --compress xz|zstd|none  format of the finished image (default: xz, which every card writer can read)
   --publish URL         also write bramble.rpi-imager-manifest, with which Raspberry Pi Imager offers the
@@ -47,11 +49,12 @@ own_mirror() {
 
 read_options() {
     base='' raspios='' daemon='' output=$repository/target/image version='' bundle='' key='' cert=''
-    mirror='' compress=xz publish='' install_tools='' releases=''
+    mirror='' compress=xz publish='' install_tools='' releases='' last_kernel=''
     pi_mirror=http://archive.raspberrypi.com/debian pi_key=CF8A1AF502A2AA2D763BAE7E82B129927FA3303E
     while (($#)); do
         case $1 in
-        --base | --daemon | --output | --version | --key | --cert | --mirror | --compress | --publish | --releases | --pi-mirror | --pi-key)
+        --base | --daemon | --output | --version | --key | --cert | --mirror | --compress | --publish | \
+            --releases | --pi-mirror | --pi-key | --last-kernel)
             (($# > 1)) || die "$1 needs a value ($me --help)"
             ;;&
         --base)
@@ -102,6 +105,10 @@ read_options() {
             pi_key=$2
             shift
             ;;
+        --last-kernel)
+            last_kernel=$2
+            shift
+            ;;
         --bundle) bundle=yes ;;
         --install-tools) install_tools=yes ;;
         --help | -h)
@@ -117,8 +124,12 @@ read_options() {
     [[ -z $releases || $releases =~ ^https?://[^[:space:]\"@?]+$ ]] || die "--releases $releases: must be an http or https URL without a login or a query"
     [[ $compress =~ ^(xz|zstd|none)$ ]] || die "--compress $compress: must be xz, zstd or none"
     [[ -n $key && -n $cert || -z $key && -z $cert ]] || die "--key and --cert must be given together"
+    [[ -z $last_kernel || $base == raspberrypi ]] || die "--last-kernel needs --base raspberrypi"
+    check_last_kernel
     log=/dev/null
 }
+
+check_last_kernel() { [[ -z $last_kernel || -f $last_kernel ]] || die "--last-kernel $last_kernel: no such file"; }
 
 check_url() {
     publish=${publish%/}

@@ -12,6 +12,7 @@ raspberrypi_tree() {
     mapfile -t wanted < <(listed "")
     # The build with 4 KiB pages runs on every model, a Pi 5 too.
     fetch linux-image-rpi-v8 raspi-firmware "${wanted[@]}"
+    choose_kernel
     unpack "$tree"
     users_of_debian
     raspberrypi_boot "$(kernel_version)"
