@@ -7,6 +7,7 @@
 //! ```
 //! The node's lifecycle decides when the daemon exits. Everything else is in [`Tasks`], and must not end earlier.
 
+mod api_socket;
 mod app_sources;
 mod engine;
 mod loops;

@@ -1,5 +1,6 @@
 //! The daemon's servers: for other boards, the Engine API, and the web page.
 
+use super::api_socket;
 use super::web_page::WebPage;
 use crate::tcp;
 use adapter::{Adapter, ForwardedRequests};
@@ -17,7 +18,6 @@ use rpc::proto::paths_server::PathsServer;
 use rpc::{Limits, Listeners};
 use server::roles::Client;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, UnixListener};
@@ -49,7 +49,7 @@ impl Sockets {
         Ok(Self {
             boards: boards.with_context(|| format!("listening on {listen}"))?,
             loopback: listen_at_loopback(listen),
-            api: listen_api(&config.api)?,
+            api: api_socket::listen(&config.api)?,
             api_tls: tcp::listen("api-tls", config.api_tls, tcp::DEFAULT_LISTEN)?,
             web,
             buildkit: buildkit.unwrap_or_else(|| builder::IMAGE.to_owned()),
@@ -153,38 +153,4 @@ fn listen_at_loopback(listen: SocketAddr) -> Option<TcpListener> {
     listener
         .inspect_err(|error| tracing::warn!(%error, %loopback, "cannot listen on the loopback address"))
         .ok()
-}
-
-fn listen_api(path: &Path) -> anyhow::Result<UnixListener> {
-    use std::os::unix::fs::PermissionsExt as _;
-    if let Some(folder) = path.parent() {
-        std::fs::create_dir_all(folder).with_context(|| format!("creating {}", folder.display()))?;
-    }
-    anyhow::ensure!(
-        std::os::unix::net::UnixStream::connect(path).is_err(),
-        "another program, probably Docker Engine, listens on {}: stop that program, or choose another socket in bramble.toml, such as \
-         api = \"/run/bramble.sock\"",
-        path.display()
-    );
-    // Remove a stale socket left by a crashed daemon.
-    atomicfile::remove(path).with_context(|| format!("removing the old {}", path.display()))?;
-    let listener = UnixListener::bind(path).with_context(|| format!("listening on {}", path.display()))?;
-    // The socket gives full control of the cluster, so only root and its group may use it, as with Docker.
-    std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o660))?;
-    Ok(listener)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_socket_in_use_is_left_alone_and_a_stale_socket_is_replaced() -> anyhow::Result<()> {
-        let folder = tempfile::tempdir()?;
-        let (used, stale) = (folder.path().join("used.sock"), folder.path().join("stale.sock"));
-        let _docker = UnixListener::bind(&used)?;
-        assert!(listen_api(&used).is_err_and(|error| error.to_string().contains("Docker Engine")));
-        std::fs::write(&stale, "")?;
-        listen_api(&stale).map(drop)
-    }
 }
