@@ -9,7 +9,7 @@ on:
 permissions: {}
 
 jobs:
-  # `cargo lab test --all` takes longer than a job may, so the lab divides its parts among several.
+  # `cargo lab test --all` takes longer than a job may, so the lab divides its pieces among several.
   plan:
     runs-on: ubuntu-24.04
     container: rust:1.95.0-bookworm
@@ -30,7 +30,7 @@ jobs:
           jobs=$(cargo lab test --matrix)
           echo "jobs=$jobs" >>"$GITHUB_OUTPUT"
 
-  parts:
+  pieces:
     name: ${{ matrix.job.name }}
     needs: plan
     strategy:

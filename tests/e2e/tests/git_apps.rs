@@ -185,7 +185,7 @@ fn the_page_follows_a_repository(site: &Site<'_>) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes minutes: cargo lab test --only e2e-sources"]
+#[ignore = "takes minutes: cargo lab test git_apps::"]
 fn commits_are_applied_undone_or_left_to_the_owner() -> Result<()> {
     let lab = &Lab::up("git-apps", 2)?;
     let site = &Site::start(lab)?;

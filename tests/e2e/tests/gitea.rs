@@ -137,7 +137,7 @@ impl<'a> Site<'a> {
 }
 
 #[test]
-#[ignore = "takes minutes: cargo lab test --only apps"]
+#[ignore = "takes minutes: cargo lab test gitea::"]
 fn a_failed_migration_is_undone_with_every_row_and_file() -> Result<()> {
     let lab = &Lab::up("gitea", 2)?;
     let site = &Site::new(lab)?;

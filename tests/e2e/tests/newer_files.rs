@@ -74,7 +74,7 @@ fn runs(site: &Project<'_>, expected: &str) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes a minute: cargo lab test --only e2e-sources"]
+#[ignore = "takes a minute: cargo lab test a_newer_file_keeps_answers"]
 fn a_newer_file_keeps_answers_and_edits_or_shows_the_conflict() -> Result<()> {
     let lab = &Lab::up("newer-files", 1)?;
     let site = &Project::new(lab, lab.board(1))?;

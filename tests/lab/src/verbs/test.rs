@@ -1,38 +1,44 @@
 //! `cargo lab test`
 //!
-//! cargo-nextest runs the tests. This command adds what nextest can't do: it installs and compiles beside running tests, retries a test only
-//! after a timeout, runs the parts that are commands, and prints one table for all.
+//! cargo-nextest runs the tests. This command adds what nextest can't do: it installs and compiles beside
+//! running tests, retries a test only after a timeout, runs the pieces that are commands, and prints one
+//! table for all.
 
 pub(super) mod aside;
+mod choice;
 mod compile;
+pub(super) mod coverage;
+mod filters;
+mod groups;
+mod inventory;
 mod matrix;
 mod nextest;
 mod outcome;
-mod parts;
+mod pieces;
 mod processors;
 mod report;
 mod runner;
 #[cfg(test)]
 mod runner_tests;
+mod since;
 mod targets;
 
 use std::{env, thread};
 
 use anyhow::{Context, Result, ensure};
-use clap::{
-    Args,
-    builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
-};
+use clap::{Args, builder::NonEmptyStringValueParser};
 use lab::{
     cargo::{building, daemon_binary},
-    clients, history, images, setup,
+    clients, images, setup,
 };
 
 use super::{setup::Setup, verify};
 use aside::{Aside, ONCE};
+use choice::Choice;
 use compile::{Problems, SETTINGS, compile};
+use filters::Filters;
 use nextest::Suite;
-use parts::{BUILD, CHAOS, E2E, FIRST_TIER, Part, SECOND_TIER, SETUP, UNIT, VERIFY, Work};
+use pieces::{BUILD, CHAOS, E2E, FIRST_TIER, NAMED, Piece, SETUP, UNIT, VERIFY, Work};
 use report::Report;
 use runner::Runner;
 
@@ -40,25 +46,34 @@ use runner::Runner;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     cargo lab test                             the first tier, as CI does: setup to chaos\n  \
-    cargo lab test --all                       both tiers; takes hours\n  \
-    cargo lab test --since main                names the parts of the second tier that your changes call for\n  \
-    cargo lab test --only unit --only upgrade")]
+    cargo lab test stories vm-vpn              a group and a piece of the second tier\n  \
+    cargo lab test restores::                  the tests with this text in their names\n  \
+    cargo lab test --since main                names the groups that your changes call for\n  \
+    cargo lab test --all --list                lists all groups and pieces\n  \
+    cargo lab test --all                       both tiers; takes hours")]
 pub struct Test {
-    /// Only this part, and the parts that it needs; may be given more than once
-    #[arg(long, value_name = "PART", value_parser = part_parser(), group = "choice")]
-    only: Vec<&'static Part>,
+    /// A group (stories, upgrade, kernel, failover, image, release, misc), a piece, or text in tests' names
+    #[arg(value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(conflicts_with_all = ["all", "since", "matrix"])]
+    names: Vec<String>,
+    /// A group or a piece, never a test; may be given more than once
+    #[arg(long, value_name = "NAME", group = "choice")]
+    only: Vec<String>,
     /// Also the second tier
     #[arg(long, group = "choice")]
     all: bool,
-    /// Run nothing, and name the parts that the changes since this commit call for
+    /// Run nothing, and name the groups that the changes since this commit call for
     #[arg(long, value_name = "COMMIT", group = "choice")]
     since: Option<String>,
-    /// Run nothing, and print all parts as JSON, divided among the jobs of the nightly run
+    /// Run nothing, and print all pieces as JSON, divided among the jobs of the nightly run
     #[arg(long, group = "choice")]
     matrix: bool,
-    /// Fail if a test is skipped and does not pass in the part vm, as --all does
+    /// Fail if a test is skipped and does not pass in the piece vm, as --all does
     #[arg(long, conflicts_with_all = ["since", "matrix"])]
     no_skips: bool,
+    /// Run nothing, and list the chosen pieces with their expected minutes and their commands
+    #[arg(long, conflicts_with_all = ["since", "matrix"])]
+    list: bool,
 }
 
 /// The option of cargo for the programs that `cargo test` runs.
@@ -66,36 +81,45 @@ const UNIT_TARGETS: &str = "--tests";
 /// Time limits are so many times longer than for a test that has the machine to itself (`LAB_PATIENCE`).
 const TIME_FACTOR: &str = "3";
 
-fn part_parser() -> impl TypedValueParser<Value = &'static Part> {
-    let values = parts::all().map(|part| PossibleValue::new(part.name).help(part.covers));
-    PossibleValuesParser::new(values)
-        .try_map(|name| parts::all().find(|part| part.name == name).ok_or("no such part"))
-}
-
 impl Test {
     pub fn run(self) -> Result<()> {
         if let Some(commit) = &self.since {
-            return name_parts_for_changes(commit);
+            return since::print_groups(commit);
         }
         if self.matrix {
             println!("{}", serde_json::to_string(&matrix::jobs())?);
             return Ok(());
         }
-        let chosen = match (self.all, self.only.is_empty()) {
-            (true, _) => parts::all().collect(),
-            (false, true) => FIRST_TIER.to_vec(),
-            (false, false) => parts::with_needs(&self.only),
+
+        let choice = if self.all {
+            Choice::of(groups::all_pieces())
+        } else if self.only.is_empty() && self.names.is_empty() {
+            Choice::of(FIRST_TIER)
+        } else {
+            Choice::named(&self.only, &self.names)?
         };
-        if chosen != [&VERIFY] {
+        if self.list {
+            choice.print();
+            return Ok(());
+        }
+
+        if choice.pieces != [&VERIFY] {
             setup::require_root()?;
         }
+
         let report = Report::begin();
         let runner = Runner::new(&report);
-        let clusters = run_first_tier(&chosen, &report, &runner);
-        for part in SECOND_TIER.iter().copied().filter(|part| chosen.contains(part)) {
-            run_part(part, clusters.as_ref(), &report, &runner);
+        let clusters = run_first_tier(&choice.pieces, &report, &runner);
+
+        if !choice.tests.is_empty() {
+            report.piece(&NAMED, || run_named(&choice, clusters.as_ref(), &runner));
             runner.retry_timeouts();
         }
+        for piece in groups::second_tier().filter(|piece| choice.pieces.contains(piece)) {
+            run_piece(piece, clusters.as_ref(), &report, &runner);
+            runner.retry_timeouts();
+        }
+
         if self.all || self.no_skips {
             report.fail_skipped();
         }
@@ -103,38 +127,21 @@ impl Test {
     }
 }
 
-fn name_parts_for_changes(commit: &str) -> Result<()> {
-    let changed = history::changed_since(commit)?;
-    let changed: Vec<&str> = changed.lines().collect();
-    let mut options = String::new();
-    for part in SECOND_TIER {
-        if let Some(file) = part.called_for_by(&changed) {
-            println!("{} {file}", parts::padded(part.name));
-            options += &format!(" --only {}", part.name);
-        }
-    }
-    match options.is_empty() {
-        true => println!("the changes since {commit} call for nothing but `cargo lab test`"),
-        false => println!("\nbeside `cargo lab test`, run:\n\n    cargo lab test{options}"),
-    }
-    Ok(())
-}
-
 /// Clusters wait more than they compute, so their tests begin first, and all else is compiled and tested beside them. Returns the
 /// compiled tests of clusters.
-fn run_first_tier(chosen: &[&'static Part], report: &Report, runner: &Runner<'_>) -> Option<Suite> {
-    let wants = |part: &Part| chosen.contains(&part);
+fn run_first_tier(chosen: &[&'static Piece], report: &Report, runner: &Runner<'_>) -> Option<Suite> {
+    let wants = |piece: &Piece| chosen.contains(&piece);
     if wants(&SETUP) {
-        report.part(&SETUP, || Setup {}.run());
+        report.piece(&SETUP, || Setup {}.run());
     }
     let mut suite = None;
     thread::scope(|scope| {
         if wants(&SETUP) {
             // Packages mostly wait for the disk, so they are installed while processors compile.
-            scope.spawn(|| report.part(&SETUP, install_for_tests));
+            scope.spawn(|| report.piece(&SETUP, install_for_tests));
         }
         if wants(&BUILD) {
-            report.part(&BUILD, || {
+            report.piece(&BUILD, || {
                 compile(&for_clusters()?, Aside::Alone)?;
                 suite = Some(clusters()?);
                 Ok(())
@@ -148,61 +155,83 @@ fn run_first_tier(chosen: &[&'static Part], report: &Report, runner: &Runner<'_>
     };
     thread::scope(|scope| {
         scope.spawn(|| {
-            for part in [&E2E, &CHAOS].into_iter().filter(|part| wants(part)) {
-                run_part(part, suite.as_ref(), report, runner);
+            for piece in [&E2E, &CHAOS].into_iter().filter(|piece| wants(piece)) {
+                run_piece(piece, suite.as_ref(), report, runner);
             }
         });
         if wants(&VERIFY) {
-            report.part(&VERIFY, || verify::check(|| lint(aside)));
+            report.piece(&VERIFY, || verify::check(|| lint(aside)));
         }
         if wants(&UNIT) {
-            report.part(&UNIT, || runner.suite(&UNIT, &units(aside)?, "default()"));
+            report.piece(&UNIT, || runner.suite(&UNIT, &units(aside)?, "default()"));
         }
     });
     runner.retry_timeouts();
     suite
 }
 
-fn run_part(part: &'static Part, clusters: Option<&Suite>, report: &Report, runner: &Runner<'_>) {
-    let (lines, variables) = match part.work {
-        Work::Commands(lines) => (lines, environment(&ONCE)),
-        // These call cargo, which would rebuild the workspace with other settings. They set the daemon and longer time limits themselves.
-        Work::OtherKernel(lines) => (
-            lines,
-            SETTINGS.map(|(name, value)| (name, value.to_owned())).into(),
-        ),
-        Work::BuiltIn | Work::Clusters(_) => {
-            return report.part(part, || {
-                runner.suite(
-                    part,
-                    clusters.context("its tests are not compiled")?,
-                    &filter_of(part),
-                )
-            });
+fn run_piece(piece: &'static Piece, clusters: Option<&Suite>, report: &Report, runner: &Runner<'_>) {
+    let stories = || clusters.cloned().context("the stories are not compiled");
+
+    report.piece(piece, || match piece.work {
+        Work::FirstStories(filter) => {
+            let filter = format!("default() & ({}) & ({filter})", Filters::read()?.first_tier);
+            runner.suite(piece, &stories()?, &filter)
         }
-    };
-    report.part(part, || {
-        for line in lines {
-            println!("$ {line}");
-            // Not by cargo: a newer build may have replaced this program's file.
-            let this_lab = format!("/proc/{}/exe", std::process::id());
-            let mut command = building("sh");
-            command.args([
-                "-c",
-                &format!("exec 2>&1; {}", line.replace("cargo lab", &this_lab)),
-            ]);
-            command.envs(variables.clone());
-            report.test(part, line, &aside::shown_and_kept(&mut command)?);
+        Work::OtherStories(partition) => {
+            let filter = format!("default() - ({})", Filters::read()?.first_tier);
+            runner.suite(piece, &stories()?.with_partition(partition), &filter)
         }
-        Ok(())
+        Work::Containerd2(filter) => [units(Aside::Alone)?, stories()?]
+            .into_iter()
+            .try_for_each(|suite| {
+                let suite = suite.with_environment([("LAB_CONTAINERD", "2".to_owned())]);
+                runner.suite(piece, &suite, &format!("default() & ({filter})"))
+            }),
+        _ => run_commands(piece, report),
     });
 }
 
-fn filter_of(part: &Part) -> String {
-    match part.work {
-        Work::Clusters(filter) => filter.to_owned(),
-        _ => parts::other_clusters(),
+fn run_commands(piece: &Piece, report: &Report) -> Result<()> {
+    // Not by cargo: a newer build may have replaced this program's file.
+    let this_lab = format!("/proc/{}/exe", std::process::id());
+
+    for line in piece.work.commands() {
+        let mut command = building("sh");
+        command
+            .arg("-c")
+            .arg(format!("exec 2>&1; {}", line.replace("cargo lab", &this_lab)));
+
+        if matches!(piece.work, Work::Vm(_)) {
+            // The script calls cargo, which would rebuild the workspace with other settings. It sets the
+            // daemon and longer time limits itself.
+            command.envs(SETTINGS);
+        } else {
+            command.envs(environment(&ONCE));
+        }
+
+        println!("$ {line}");
+        report.test(piece, &line, &aside::shown_and_kept(&mut command)?);
     }
+    Ok(())
+}
+
+/// Runs the tests whose names contain one of the patterns. Unit tests are compiled only if any match.
+fn run_named(choice: &Choice, clusters: Option<&Suite>, runner: &Runner<'_>) -> Result<()> {
+    let terms: Vec<String> = choice
+        .patterns
+        .iter()
+        .map(|text| format!("test({text})"))
+        .collect();
+    let filter = format!("default() & ({})", terms.join(" | "));
+
+    if choice.tests.iter().any(|test| test.target.has_stories()) {
+        runner.suite(&NAMED, clusters.context("the stories are not compiled")?, &filter)?;
+    }
+    if choice.tests.iter().any(|test| test.target.test) {
+        runner.suite(&NAMED, &units(Aside::Alone)?, &filter)?;
+    }
+    Ok(())
 }
 
 /// Installs and makes what tests need and compiling does not, all at once: later, several would ask for it at the same time.

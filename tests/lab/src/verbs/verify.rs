@@ -6,18 +6,28 @@ use anyhow::Result;
 use clap::Args;
 use lab::cargo::{building, cargo};
 
-use super::{all_of, arrows::Arrows, show};
+use super::{all_of, arrows::Arrows, show, test::coverage};
 
 /// Options of two cargo commands that cover every target: `--all-targets` leaves out the test programs that need root.
 pub const ALL_TARGETS: [&str; 2] = ["--all-targets", "--test=*"];
 
-/// Check formatting, lints, crate dependencies, licences and workflows, without changing anything
+/// Check formatting, lints, crate dependencies, licences, workflows, and that every test is run
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  cargo lab verify       `cargo lab fix` corrects what it can")]
-pub struct Verify {}
+#[command(after_help = "Examples:\n  \
+    cargo lab verify               changes nothing; `cargo lab fix` corrects what it can\n  \
+    cargo lab verify --tests       after you have added or renamed a test")]
+pub struct Verify {
+    /// Only check that `cargo lab test --all` runs every test; takes seconds
+    #[arg(long)]
+    tests: bool,
+}
 
 impl Verify {
     pub fn run(self) -> Result<()> {
+        if self.tests {
+            return coverage::check();
+        }
+
         check(|| {
             ALL_TARGETS.into_iter().try_for_each(|targets| {
                 show(&mut cargo(&[
@@ -38,6 +48,7 @@ pub fn check(lints: impl FnOnce() -> Result<()>) -> Result<()> {
     all_of([
         Arrows {}.run(),
         show(&mut cargo(&["fmt", "--all", "--check"])),
+        coverage::check(),
         workflows(),
         third_party_crates(),
         lints(),

@@ -24,6 +24,7 @@ pub struct Suite {
     /// Has the list of programs, and the report.
     folder: Arc<TempDir>,
     environment: Vec<(&'static str, String)>,
+    partition: Option<&'static str>,
 }
 
 /// One run of one test.
@@ -63,12 +64,19 @@ impl Suite {
             profile,
             folder,
             environment: Vec::new(),
+            partition: None,
         })
     }
 
     /// The same suite, whose tests get these variables.
     pub fn with_environment(mut self, variables: impl IntoIterator<Item = (&'static str, String)>) -> Self {
         self.environment.extend(variables);
+        self
+    }
+
+    /// Only this partition of the suite. With a partition by hash, a retry finds its test again.
+    pub fn with_partition(mut self, partition: &'static str) -> Self {
+        self.partition = Some(partition);
         self
     }
 
@@ -102,10 +110,11 @@ impl Suite {
                 "--profile",
                 self.profile,
             ])
+            .args(self.partition.map(|partition| format!("--partition={partition}")))
             .args(["--binaries-metadata", &file("programs.json")])
             .args(["--cargo-metadata", &file("packages.json")])
             .args(["--tool-config-file", &format!("lab:{}", file("settings.toml"))])
-            // Other parts print in between.
+            // Other pieces print in between.
             .env("NEXTEST_HIDE_PROGRESS_BAR", "1")
             // This variable would override the settings, and give wrong values a second chance.
             .env_remove("NEXTEST_RETRIES")

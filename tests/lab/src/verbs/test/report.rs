@@ -1,4 +1,4 @@
-//! The results of all parts, and the table at the end.
+//! The results of all pieces, and the table at the end.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,8 +10,9 @@ use lab::{CommandOutput, Stopwatch};
 use verdict::Note;
 
 use super::{
+    groups::all_pieces,
     outcome,
-    parts::{self, Part, Work},
+    pieces::{NAMED, Piece, Work},
     processors::ProcessorTime,
 };
 
@@ -25,7 +26,7 @@ pub struct Report {
     rows: Mutex<BTreeMap<&'static str, Row>>,
 }
 
-/// The result of a part. Times are in seconds.
+/// The result of a piece. Times are in seconds.
 #[derive(Debug, Default)]
 struct Row {
     began: Option<f64>,
@@ -49,43 +50,43 @@ impl Report {
         }
     }
 
-    /// Does a part, or a step of it, unless a part that it needs has failed.
-    pub fn part(&self, part: &Part, act: impl FnOnce() -> Result<()>) {
+    /// Does a piece, or a step of it, unless a piece that it needs has failed.
+    pub fn piece(&self, piece: &Piece, act: impl FnOnce() -> Result<()>) {
         let (began, before) = (self.since.seconds(), ProcessorTime::now());
-        println!("=== {}, after {:.0} minutes", part.name, began / 60.0);
-        let done = self.check_needs(part).and_then(|()| act());
+        println!("=== {}, after {:.0} minutes", piece.name, began / 60.0);
+        let done = self.check_needs(piece).and_then(|()| act());
         let took = self.since.seconds() - began;
         let meanwhile = ProcessorTime::now().since(before);
-        println!("=== {}: ended after {took:.0} s; {meanwhile}", part.name);
-        self.note(part, |row| {
+        println!("=== {}: ended after {took:.0} s; {meanwhile}", piece.name);
+        self.note(piece, |row| {
             row.began.get_or_insert(began);
             row.took += took;
             if let Err(error) = done {
-                println!("=== {}: FAILED: {error:#}", part.name);
-                row.failures.push((part.name.to_owned(), format!("{error:#}")));
+                println!("=== {}: FAILED: {error:#}", piece.name);
+                row.failures.push((piece.name.to_owned(), format!("{error:#}")));
             }
         });
     }
 
-    fn check_needs(&self, part: &Part) -> Result<()> {
+    fn check_needs(&self, piece: &Piece) -> Result<()> {
         let rows = self.rows();
-        part.needs.iter().try_for_each(|Part { name, .. }| {
+        piece.needs.iter().try_for_each(|Piece { name, .. }| {
             let has_failed = rows.get(name).is_some_and(|row| !row.failures.is_empty());
-            ensure!(!has_failed, "not run, as the part {name} has failed");
+            ensure!(!has_failed, "not run, as the piece {name} has failed");
             Ok(())
         })
     }
 
-    /// Notes the final result of a part's test or command.
-    pub fn test(&self, part: &Part, title: &str, ran: &CommandOutput) {
+    /// Notes the final result of a piece's test or command.
+    pub fn test(&self, piece: &Piece, title: &str, ran: &CommandOutput) {
         let skipped = outcome::skipped(ran);
-        self.note(part, |row| {
+        self.note(piece, |row| {
             if !ran.success() {
                 row.failures.push((title.to_owned(), error_of(ran)));
             } else if skipped.iter().all(|note| !title.ends_with(&note.test)) {
                 row.passed += 1;
             }
-            if matches!(part.work, Work::OtherKernel(_)) {
+            if matches!(piece.work, Work::Vm(_)) {
                 row.passed_there.extend(outcome::passed(ran));
             }
             row.skipped.extend(skipped);
@@ -93,9 +94,9 @@ impl Report {
     }
 
     /// Notes that a test passed only when retried.
-    pub fn flaky(&self, part: &Part, title: &str, first: &CommandOutput) {
+    pub fn flaky(&self, piece: &Piece, title: &str, first: &CommandOutput) {
         let output = format!("{}{}", first.stdout, first.stderr);
-        self.note(part, |row| row.flaky.push((title.to_owned(), output)));
+        self.note(piece, |row| row.flaky.push((title.to_owned(), output)));
     }
 
     /// Fails each skipped test that has not passed on another kernel.
@@ -105,11 +106,11 @@ impl Report {
         for row in rows.values_mut() {
             let untested = row.skipped.iter().filter(|note| !passed.contains(&note.test));
             row.failures
-                .extend(untested.map(|note| (note.test.clone(), "skipped in every part".to_owned())));
+                .extend(untested.map(|note| (note.test.clone(), "skipped in every piece".to_owned())));
         }
     }
 
-    /// The first output of flaky tests, the skipped tests, the errors of failed tests, and a line for each part.
+    /// The first output of flaky tests, the skipped tests, the errors of failed tests, and a line for each piece.
     pub fn table(&self) -> String {
         let rows = self.rows();
         let flaky = rows.values().flat_map(|row| &row.flaky);
@@ -118,13 +119,15 @@ impl Report {
         let skipped = rows.values().flat_map(|row| &row.skipped).map(Note::to_string);
         let errors = rows.values().flat_map(|row| &row.failures);
         let errors = errors.map(|(title, error)| format!("failed: {title}\n{error}"));
-        let heading = format!("\n{} {:>7} {:>7}", parts::padded("part"), "began", "took");
-        let parts = parts::all().filter_map(|part| Some(rows.get(part.name)?.line(part)));
+        let heading = format!("\n{:17} {:>7} {:>7}", "piece", "began", "took");
+        let pieces = all_pieces()
+            .chain([&NAMED])
+            .filter_map(|piece| Some(rows.get(piece.name)?.line(piece)));
         let lines: Vec<String> = flaky
             .chain(skipped)
             .chain(errors)
             .chain([heading])
-            .chain(parts)
+            .chain(pieces)
             .collect();
         lines.join("\n")
     }
@@ -135,16 +138,16 @@ impl Report {
         self.result()
     }
 
-    /// An error if a part failed. Tests call this: in their output, the table's lines would count as their own notes.
+    /// An error if a piece failed. Tests call this: in their output, the table's lines would count as their own notes.
     pub fn result(&self) -> Result<()> {
         let rows = self.rows();
         let failed = rows.values().filter(|row| !row.failures.is_empty()).count();
-        ensure!(failed == 0, "{failed} of {} parts failed", rows.len());
+        ensure!(failed == 0, "{failed} of {} pieces failed", rows.len());
         Ok(())
     }
 
-    fn note(&self, part: &Part, result: impl FnOnce(&mut Row)) {
-        result(self.rows().entry(part.name).or_default());
+    fn note(&self, piece: &Piece, result: impl FnOnce(&mut Row)) {
+        result(self.rows().entry(piece.name).or_default());
     }
 
     fn rows(&self) -> MutexGuard<'_, BTreeMap<&'static str, Row>> {
@@ -162,7 +165,7 @@ fn error_of(ran: &CommandOutput) -> String {
 }
 
 impl Row {
-    fn line(&self, part: &Part) -> String {
+    fn line(&self, piece: &Piece) -> String {
         let failed: Vec<&str> = self.failures.iter().map(|(title, _)| title.as_str()).collect();
         let mut verdict = match failed.is_empty() {
             true => "good".to_owned(),
@@ -178,16 +181,15 @@ impl Row {
             verdict = format!("{verdict}; flaky: {title}");
         }
         let began = self.began.unwrap_or_default();
-        let name = parts::padded(part.name);
-        format!("{name} {began:5.0} s {:5.0} s  {verdict}", self.took)
+        format!("{:17} {began:5.0} s {:5.0} s  {verdict}", piece.name, self.took)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::pieces::{BUILD, CHAOS, E2E, UNIT, VERIFY};
     use super::*;
     use anyhow::bail;
-    use parts::{BUILD, CHAOS, E2E, UNIT, VERIFY};
 
     fn ran(code: i32, stdout: &str) -> CommandOutput {
         CommandOutput {
@@ -200,7 +202,7 @@ mod tests {
 
     #[test]
     fn a_skipped_test_fails_the_run_unless_it_passed_in_a_machine() {
-        let vm = parts::all().find(|part| part.name == "vm").unwrap();
+        let vm = all_pieces().find(|piece| piece.name == "vm").unwrap();
         let passes = |in_machine: &str| {
             let report = Report::begin();
             report.test(
@@ -232,17 +234,17 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_stops_only_the_parts_that_need_the_failed_part() {
+    fn a_failure_stops_only_the_pieces_that_need_the_failed_piece() {
         let (report, mut ran) = (Report::begin(), Vec::new());
-        report.part(&BUILD, || bail!("not compiled"));
-        for part in [&E2E, &VERIFY] {
-            report.part(part, || {
-                ran.push(part.name);
+        report.piece(&BUILD, || bail!("not compiled"));
+        for piece in [&E2E, &VERIFY] {
+            report.piece(piece, || {
+                ran.push(piece.name);
                 Ok(())
             });
         }
         assert_eq!(ran, ["verify"]);
-        assert_eq!(report.result().unwrap_err().to_string(), "2 of 3 parts failed");
+        assert_eq!(report.result().unwrap_err().to_string(), "2 of 3 pieces failed");
     }
 
     #[test]
@@ -254,7 +256,7 @@ mod tests {
         );
         report.test(&CHAOS, "chaos", &failed);
         let table = report.table();
-        assert!(table.contains("error: c1-17 is lost\n\npart"), "{table}");
+        assert!(table.contains("error: c1-17 is lost\n\npiece"), "{table}");
         assert!(table.lines().count() < 2 * ERROR_LINES, "{table}");
     }
 }

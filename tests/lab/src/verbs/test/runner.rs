@@ -10,14 +10,14 @@ use anyhow::{Context, Result};
 use super::{
     nextest::{Suite, TestRun},
     outcome,
-    parts::Part,
+    pieces::Piece,
     report::Report,
 };
 
 /// Runs tests, and keeps those that timed out for [`Runner::retry_timeouts`].
 pub struct Runner<'r> {
     report: &'r Report,
-    timed_out: Mutex<Vec<(&'static Part, Suite, TestRun)>>,
+    timed_out: Mutex<Vec<(&'static Piece, Suite, TestRun)>>,
 }
 
 impl<'r> Runner<'r> {
@@ -29,11 +29,11 @@ impl<'r> Runner<'r> {
     }
 
     /// Runs the tests of a suite that a filter of nextest selects.
-    pub fn suite(&self, part: &'static Part, suite: &Suite, filter: &str) -> Result<()> {
+    pub fn suite(&self, piece: &'static Piece, suite: &Suite, filter: &str) -> Result<()> {
         for run in suite.run(filter)? {
             match outcome::has_timed_out(&run.output) {
-                true => self.timed_out().push((part, suite.clone(), run)),
-                false => self.report.test(part, &run.title, &run.output),
+                true => self.timed_out().push((piece, suite.clone(), run)),
+                false => self.report.test(piece, &run.title, &run.output),
             }
         }
         Ok(())
@@ -42,21 +42,21 @@ impl<'r> Runner<'r> {
     /// Retries the tests that have timed out so far, one at a time. Call it while nothing else runs.
     pub fn retry_timeouts(&self) {
         let timed_out = std::mem::take(&mut *self.timed_out());
-        for (part, suite, first) in timed_out {
+        for (piece, suite, first) in timed_out {
             println!("retrying by itself after a timeout: {}", first.title);
-            self.report.part(part, || {
+            self.report.piece(piece, || {
                 let second = suite.run(&first.filter)?.pop();
                 let second = second.with_context(|| format!("nextest has not run {}", first.title))?;
                 if second.output.success() {
-                    self.report.flaky(part, &first.title, &first.output);
+                    self.report.flaky(piece, &first.title, &first.output);
                 }
-                self.report.test(part, &second.title, &second.output);
+                self.report.test(piece, &second.title, &second.output);
                 Ok(())
             });
         }
     }
 
-    fn timed_out(&self) -> MutexGuard<'_, Vec<(&'static Part, Suite, TestRun)>> {
+    fn timed_out(&self) -> MutexGuard<'_, Vec<(&'static Piece, Suite, TestRun)>> {
         self.timed_out.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

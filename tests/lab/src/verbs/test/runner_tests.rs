@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Result, ensure};
 use lab::{Lab, Load, Options, Style};
 
-use super::{nextest::Suite, parts::E2E, report::Report, runner::Runner};
+use super::{nextest::Suite, pieces::E2E, report::Report, runner::Runner};
 
 /// The variable with a file that exists once the first run has begun.
 const MARKER: &str = "LAB_FIRST_RUN_MARKER";

@@ -1,4 +1,6 @@
-//! The programs that plain `cargo test` leaves out (`test = false`), as their tests need root. Cargo builds them only by name.
+//! The workspace's libraries and programs, from cargo's metadata.
+
+use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use lab::{cargo::cargo, run};
@@ -11,26 +13,55 @@ struct Metadata {
 
 #[derive(Deserialize)]
 struct Package {
+    name: String,
     targets: Vec<Target>,
 }
 
-#[derive(Deserialize)]
-struct Target {
-    name: String,
-    kind: Vec<String>,
-    test: bool,
+/// A library or a program.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub struct Target {
+    #[serde(skip)]
+    pub package: String,
+    pub name: String,
+    pub kind: Vec<String>,
+    pub src_path: PathBuf,
+    /// Whether plain `cargo test` runs the target's tests.
+    pub test: bool,
 }
 
-/// The options of cargo that select these programs.
+impl Target {
+    /// Stories need root, so their programs have `test = false`, and cargo builds them only by name.
+    pub fn has_stories(&self) -> bool {
+        self.kind == ["test"] && !self.test
+    }
+
+    /// True if `cargo lab test` compiles the target's tests.
+    pub fn is_tested(&self) -> bool {
+        self.test || self.has_stories()
+    }
+}
+
+pub fn all() -> Result<Vec<Target>> {
+    parse(&run(&mut cargo(&["metadata", "--no-deps", "--format-version", "1"])).ok()?)
+}
+
+/// The options of cargo that select the programs with stories.
 pub fn needing_root() -> Result<Vec<String>> {
-    options(&run(&mut cargo(&["metadata", "--no-deps", "--format-version", "1"])).ok()?)
+    let programs = all()?.into_iter().filter(Target::has_stories);
+    Ok(programs.map(|target| format!("--test={}", target.name)).collect())
 }
 
-fn options(metadata: &str) -> Result<Vec<String>> {
+fn parse(metadata: &str) -> Result<Vec<Target>> {
     let metadata: Metadata = serde_json::from_str(metadata).context("cannot read cargo's metadata")?;
-    let targets = metadata.packages.into_iter().flat_map(|package| package.targets);
-    let left_out = targets.filter(|target| target.kind == ["test"] && !target.test);
-    Ok(left_out.map(|target| format!("--test={}", target.name)).collect())
+
+    let mut targets = Vec::new();
+    for package in metadata.packages {
+        for mut target in package.targets {
+            target.package.clone_from(&package.name);
+            targets.push(target);
+        }
+    }
+    Ok(targets)
 }
 
 #[cfg(test)]
@@ -38,12 +69,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_test_programs_that_cargo_leaves_out_are_named() {
-        let metadata = r#"{ "packages": [{ "targets": [
-            { "name": "bramble", "kind": ["bin"], "test": false },
-            { "name": "clusters", "kind": ["test"], "test": false },
-            { "name": "docs", "kind": ["test"], "test": true }
+    fn only_test_programs_that_cargo_leaves_out_have_stories() {
+        let metadata = r#"{ "packages": [{ "name": "bramble", "targets": [
+            { "name": "bramble", "kind": ["bin"], "src_path": "a.rs", "test": false },
+            { "name": "clusters", "kind": ["test"], "src_path": "b.rs", "test": false },
+            { "name": "docs", "kind": ["test"], "src_path": "c.rs", "test": true }
         ] }] }"#;
-        assert_eq!(options(metadata).unwrap(), ["--test=clusters"]);
+        let found: Vec<bool> = parse(metadata).unwrap().iter().map(Target::has_stories).collect();
+        assert_eq!(found, [false, true, false]);
     }
 }
