@@ -104,7 +104,9 @@ fn packed(
 }
 
 fn on_path(program: &str) -> Result<PathBuf> {
-    let found = run(Command::new("sh").args(["-c", &format!("PATH=$PATH:/usr/sbin command -v {program}")]));
+    let mut shell = Command::new("sh");
+    shell.env("PATH", lab::programs::path());
+    let found = run(shell.args(["-c", &format!("command -v {program}")]));
     found.ok().map(PathBuf::from)
 }
 
@@ -122,7 +124,9 @@ fn busybox(bin: &Path) -> Result<()> {
 fn libraries(programs: &[PathBuf]) -> BTreeSet<PathBuf> {
     // It fails if one of them is static, and lists those of the others all the same.
     let listed = run(Command::new("ldd").args(programs)).stdout;
-    let words = listed.split_whitespace().filter(|word| word.starts_with("/lib"));
+    let words = listed
+        .split_whitespace()
+        .filter(|word| word.starts_with('/') && !word.ends_with(':'));
     words.map(PathBuf::from).collect()
 }
 

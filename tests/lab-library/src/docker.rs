@@ -15,7 +15,7 @@ use anyhow::{Context, Result};
 use crate::{
     clock::patience,
     command::{CommandOutput, TIMED_OUT, run, typed},
-    docker_command,
+    docker_command, programs,
 };
 
 /// Time after which a command that is still waiting has failed.
@@ -25,17 +25,14 @@ const MOST: usize = 16 << 20;
 
 /// A program on the PATH.
 pub(crate) fn on_path(program: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    // An ordinary user's PATH on Debian lacks these, where iproute2 and nftables put theirs.
-    let places = std::env::split_paths(&path).chain(["/usr/sbin".into(), "/sbin".into()]);
-    places
+    std::env::split_paths(&programs::path())
         .map(|dir: PathBuf| dir.join(program))
         .find(|file| file.is_file())
 }
 
 /// The value of `PATH` with a folder before all others.
 pub(crate) fn path_with(folder: PathBuf) -> Result<OsString> {
-    let others = std::env::var_os("PATH").unwrap_or_default();
+    let others = programs::path();
     let folders = std::iter::once(folder).chain(std::env::split_paths(&others));
     Ok(std::env::join_paths(folders)?)
 }

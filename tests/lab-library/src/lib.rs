@@ -8,6 +8,7 @@
 //! `tests/lab/README.md` describes the parts of a board, and what each command does to it.
 
 pub mod acme;
+mod apt;
 pub mod ask;
 mod backups;
 mod board;
@@ -44,6 +45,7 @@ mod parts;
 mod paths;
 mod postgres;
 mod prerequisites;
+pub mod programs;
 mod ready;
 pub mod ready_images;
 mod registry;

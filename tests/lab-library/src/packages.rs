@@ -7,18 +7,15 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 
 use crate::{
+    apt::{self, SUITE},
     command::{call, run},
     docker::{on_path, path_with},
     paths::tools,
     setup,
 };
-
-/// The release whose packages are taken, whatever release the machine has: they need no newer C library than Debian 12's.
-const SUITE: &str = "trixie";
-const KEYS: &str = "/usr/share/keyrings/debian-archive-keyring.gpg";
 
 /// The folder with the files of a package of Debian 13, unpacked.
 ///
@@ -26,7 +23,7 @@ const KEYS: &str = "/usr/share/keyrings/debian-archive-keyring.gpg";
 /// When the package cannot be had from the machine's own mirror.
 pub fn debian(package: &str) -> Result<PathBuf> {
     once(&format!("debian-{package}"), SUITE, |folder| {
-        unpack(folder, &[package])
+        apt::IMAGE.unpack(folder, &[package])
     })
 }
 
@@ -58,43 +55,13 @@ pub(crate) fn docker_plugins() -> PathBuf {
 /// The folder with the files of some packages of Debian 13, and of the libraries that they need.
 ///
 /// # Errors
-/// When one cannot be had from the machine's own mirror.
-///
-/// # Errors
 /// When a package cannot be had.
 pub fn debian_with_libraries(packages: &[&str]) -> Result<PathBuf> {
-    let is_library = |name: &&str| {
-        let is_for_others = name.contains("perl")
-            || ["libllvm", "libz3", "libsystemd-shared"]
-                .iter()
-                .any(|start| name.starts_with(start));
-        ["lib", "zlib", "python3"]
-            .iter()
-            .any(|start| name.starts_with(start))
-            && !is_for_others
-    };
-    let names = packages.join(" ");
-    once(
-        &format!("debian-{}-whole", packages.join("-")),
-        &format!("{SUITE} {names}"),
-        |folder| {
-            let config = tools().join("apt/apt.conf");
-            configure(&config, "")?;
-            run(apt_get(&config).arg("update")).ok()?;
-            let mut simulate = Command::new("apt-get");
-            simulate
-                .env("APT_CONFIG", &config)
-                .args(["install", "--simulate", "--no-install-recommends"]);
-            let said = run(simulate.args(packages)).ok()?;
-            let needed = said
-                .lines()
-                .filter_map(|line| line.strip_prefix("Inst ")?.split(' ').next());
-            let all: Vec<&str> = needed
-                .filter(|name| is_library(name) || packages.contains(name))
-                .collect();
-            unpack(folder, &all)
-        },
-    )
+    let name = format!("debian-{}-whole", packages.join("-"));
+    let stamp = format!("{SUITE} {}", packages.join(" "));
+    once(&name, &stamp, |folder| {
+        apt::IMAGE.unpack_with_libraries(folder, packages)
+    })
 }
 
 /// The folder with the files of some packages of Debian 13, unpacked into one another.
@@ -104,7 +71,7 @@ pub fn debian_with_libraries(packages: &[&str]) -> Result<PathBuf> {
 pub(crate) fn debian_together(name: &str, packages: &[&str]) -> Result<PathBuf> {
     let stamp = format!("{SUITE} {}", packages.join(" "));
     once(&format!("debian-{name}"), &stamp, |folder| {
-        unpack(folder, packages)
+        apt::IMAGE.unpack(folder, packages)
     })
 }
 
@@ -115,53 +82,8 @@ pub(crate) fn debian_together(name: &str, packages: &[&str]) -> Result<PathBuf> 
 pub fn debian_for_boards(name: &str, packages: &[&str]) -> Result<PathBuf> {
     let stamp = format!("{SUITE} {}", packages.join(" "));
     once(&format!("debian-{name}-arm64"), &stamp, |folder| {
-        let for_arm64 = "APT::Architecture \"arm64\";\nAPT::Architectures \"arm64\";\n";
-        unpack_by(&tools().join("apt-arm64/apt.conf"), for_arm64, folder, packages)
+        apt::BOARDS.unpack(folder, packages)
     })
-}
-
-fn unpack(folder: &Path, packages: &[&str]) -> Result<()> {
-    unpack_by(&tools().join("apt/apt.conf"), "", folder, packages)
-}
-
-/// `settings`: more lines for apt's `config`.
-fn unpack_by(config: &Path, settings: &str, folder: &Path, packages: &[&str]) -> Result<()> {
-    let download = || {
-        ensure!(config.is_file(), "there is no list of packages yet");
-        let mut command = apt_get(config);
-        command.arg("download").args(packages).current_dir(folder);
-        run(&mut command).ok().map(drop)
-    };
-    // The lists may be older than the packages.
-    try_twice(folder, download, || {
-        configure(config, settings)?;
-        let updated = run(apt_get(config).arg("update")).ok();
-        updated
-            .context("cannot get Debian 13's list of packages")
-            .map(drop)
-    })?;
-    let files = fs::read_dir(folder)?.flatten().map(|entry| entry.path());
-    let archives: Vec<PathBuf> = files.collect();
-    ensure!(!archives.is_empty(), "apt-get left no {}", packages.join(" "));
-    for archive in archives {
-        call(
-            "dpkg",
-            &["--extract".as_ref(), archive.as_os_str(), folder.as_os_str()],
-        )?;
-        fs::remove_file(archive)?;
-    }
-    Ok(())
-}
-
-/// Fills an empty folder; if that fails, again after `mend`, without what the first try left: half a file, or a package of an older list.
-fn try_twice(folder: &Path, fill: impl Fn() -> Result<()>, mend: impl FnOnce() -> Result<()>) -> Result<()> {
-    if fill().is_ok() {
-        return Ok(());
-    }
-    mend()?;
-    fs::remove_dir_all(folder)?;
-    fs::create_dir(folder)?;
-    fill()
 }
 
 /// The folder of a Python environment with these packages of PyPI, and with what `more` adds to it. `requirements` is pip's
@@ -274,76 +196,4 @@ pub fn once(name: &str, stamp: &str, fill: impl FnOnce(&Path) -> Result<()>) -> 
     fill(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
     fs::write(done, stamp)?;
     Ok(folder)
-}
-
-/// The server that the machine gets Debian's packages from.
-pub(crate) fn mirror() -> Result<String> {
-    let ask = || {
-        let format = ["indextargets", "--format", "$(LABEL) $(COMPONENT) $(SITE)"];
-        run(Command::new("apt-get").args(format).arg("Created-By: Packages")).ok()
-    };
-    let first = |known: String| {
-        let found = known.lines().find_map(|line| line.strip_prefix("Debian main "));
-        found.map(str::to_owned)
-    };
-    if let Some(mirror) = first(ask()?) {
-        return Ok(mirror);
-    }
-    // A machine that never asked for its lists doesn't know whose they are.
-    run(Command::new("apt-get").args(["--quiet=2", "update"])).ok()?;
-    first(ask()?).context("this machine's apt has no source of Debian's main packages")
-}
-
-/// Writes a configuration for apt that knows [`SUITE`] only, and keeps all that it learns to itself.
-fn configure(config: &Path, settings: &str) -> Result<()> {
-    let apt = config.parent().context("a file without a folder")?;
-    for folder in ["lists/partial", "cache/archives/partial", "sources"] {
-        fs::create_dir_all(apt.join(folder))?;
-    }
-    fs::write(apt.join("status"), "")?;
-    let source = format!(
-        "Types: deb\nURIs: {}\nSuites: {SUITE}\nComponents: main\nSigned-By: {KEYS}\n",
-        mirror()?
-    );
-    fs::write(apt.join("sources/debian.sources"), source)?;
-    let apt = apt.display().to_string();
-    ensure!(
-        !apt.contains('"'),
-        "apt can't read a path with quotation marks: {apt}"
-    );
-    let text = format!(
-        "Dir::State::Lists \"{apt}/lists\";\nDir::State::status \"{apt}/status\";\nDir::Cache \"{apt}/cache\";\n\
-         Dir::Etc::sourcelist \"/dev/null\";\nDir::Etc::sourceparts \"{apt}/sources\";\nAPT::Sandbox::User \"root\";\n"
-    );
-    fs::write(config, text + settings).map_err(Into::into)
-}
-
-fn apt_get(config: &Path) -> Command {
-    let mut command = Command::new("apt-get");
-    command.arg("--quiet=2").env("APT_CONFIG", config);
-    command
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::cell::Cell;
-
-    #[test]
-    fn a_second_try_finds_nothing_of_the_first() {
-        let folder = std::env::temp_dir().join(format!("lab-packages-{}", std::process::id()));
-        fs::create_dir(&folder).unwrap();
-        let tries = Cell::new(0);
-        let fill = || -> Result<()> {
-            tries.set(tries.get() + 1);
-            fs::write(folder.join(format!("{}.deb", tries.get())), "half")?;
-            ensure!(tries.get() == 2, "the connection was lost");
-            Ok(())
-        };
-        try_twice(&folder, fill, || Ok(())).unwrap();
-        let files = fs::read_dir(&folder).unwrap();
-        let names: Vec<_> = files.map(|file| file.unwrap().file_name()).collect();
-        assert_eq!(names, ["2.deb"]);
-        fs::remove_dir_all(folder).unwrap();
-    }
 }

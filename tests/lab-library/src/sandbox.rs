@@ -15,7 +15,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::{
     cgroups::{Group, hierarchies, mount_script},
-    paths,
+    paths, programs,
 };
 
 /// Joins control groups (their files come before `--`), then becomes the command after it.
@@ -130,6 +130,7 @@ impl Sandbox {
         let mut command = Command::new("sh");
         let process_files = self.group.process_files(first || self.hostname.is_none());
         command.args(["-c", JOIN, "sh"]).args(process_files).arg("--");
+        command.env("PATH", programs::path());
         command
     }
 

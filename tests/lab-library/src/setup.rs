@@ -14,6 +14,7 @@ use crate::{
     docker::on_path,
     docker_command, docker_releases,
     paths::{repository, tools},
+    programs,
 };
 
 /// A sign that a package, or something as good, is there.
@@ -27,18 +28,15 @@ enum Sign {
     Package,
 }
 
-const NEEDED: [(&str, Sign); 30] = [
+const NEEDED: [(&str, Sign); 26] = [
     ("busybox-static", Sign::Package),
     ("bzip2", Sign::Program("bzip2")),
     (
         "ca-certificates",
         Sign::File("/etc/ssl/certs/ca-certificates.crt"),
     ),
-    ("containerd", Sign::Program("containerd")),
-    ("crun", Sign::Program("crun")),
     ("curl", Sign::Program("curl")),
     ("dnsmasq-base", Sign::File("/usr/sbin/dnsmasq")),
-    ("docker-registry", Sign::Program("docker-registry")),
     ("dosfstools", Sign::Program("mkfs.vfat")),
     ("e2fsprogs", Sign::Program("mkfs.ext4")),
     ("fdisk", Sign::Program("sfdisk")),
@@ -59,7 +57,6 @@ const NEEDED: [(&str, Sign); 30] = [
     ("protobuf-compiler", Sign::Program("protoc")),
     ("python3", Sign::Program("python3")),
     ("restic", Sign::Program("restic")),
-    ("runc", Sign::Program("runc")),
     ("shellcheck", Sign::Program("shellcheck")),
     ("tini", Sign::File("/usr/bin/tini-static")),
     ("xz-utils", Sign::Program("xz")),
@@ -67,10 +64,9 @@ const NEEDED: [(&str, Sign); 30] = [
 ];
 
 /// Packages for QEMU machines and their cards.
-const MACHINES: [(&str, Sign); 9] = [
+const MACHINES: [(&str, Sign); 8] = [
     ("busybox-static", Sign::Package),
     ("device-tree-compiler", Sign::Program("fdtput")),
-    ("docker-registry", Sign::Program("docker-registry")),
     ("mtools", Sign::Program("mcopy")),
     ("openssh-client", Sign::Program("ssh")),
     ("qemu-system-arm", Sign::Program("qemu-system-aarch64")),
@@ -155,7 +151,11 @@ pub fn require_root() -> Result<()> {
 /// When this is not root on a Debian, or a package cannot be had.
 pub fn setup(mut tell: impl FnMut(&str)) -> Result<bool> {
     require_root()?;
-    let installed = install_missing(&NEEDED, &mut tell)?;
+    let bundles = [programs::containerd()?, programs::RUNTIMES, programs::REGISTRY];
+    let mut installed = install_missing(&NEEDED, &mut tell)?;
+    for bundle in bundles {
+        installed |= bundle.provide(&mut tell)?;
+    }
     let is_first = !docker_command().is_file();
     if is_first {
         tell("fetching the docker command and Compose into target/lab/tools");
@@ -181,7 +181,8 @@ pub fn tests(tell: impl FnMut(&str)) -> Result<()> {
 ///
 /// # Errors
 /// When a package cannot be had.
-pub fn machines(tell: impl FnMut(&str)) -> Result<()> {
+pub fn machines(mut tell: impl FnMut(&str)) -> Result<()> {
+    programs::REGISTRY.provide(&mut tell)?;
     install_missing(&MACHINES, tell).map(drop)
 }
 

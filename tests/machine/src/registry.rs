@@ -44,6 +44,7 @@ impl Registry {
         let log = fs::File::create(site.logs().join("registry.log"))?;
         let process = Command::new("setpriv")
             .args(["--pdeathsig", "KILL", "docker-registry", "serve"])
+            .env("PATH", lab::programs::path())
             .arg(dir.join("config.yml"))
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)

@@ -42,6 +42,8 @@ pub struct Config {
     pub record: PathBuf,
     /// True if this board has containers already, in either containerd.
     pub has_containers: bool,
+    /// The `PATH` with our own containerd, its shim and the runtimes; by default, this process's.
+    pub search_path: Option<String>,
 }
 
 /// Connects to the system's containerd, or keeps our own running; a board stays with the one that it has used. If ours does not start,
@@ -88,6 +90,7 @@ pub(crate) async fn start(config: &Config, socket: &Path) -> Result<Child, Strin
     let mut child = Command::new("containerd")
         .arg("--config")
         .arg(&path)
+        .envs(config.search_path.iter().map(|folders| ("PATH", folders)))
         .env("GOGC", GARBAGE_PERCENT)
         .process_group(0)
         .stdin(std::process::Stdio::null())

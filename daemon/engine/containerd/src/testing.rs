@@ -14,6 +14,12 @@ pub fn hanging() -> Client {
     Client::new(Endpoint::from_static("http://containerd").connect_with_connector_lazy(connector))
 }
 
+/// A `PATH` that begins with the programs that `cargo lab setup` has unpacked.
+pub(crate) fn search_path() -> String {
+    let unpacked = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../target/lab/tools/bin");
+    format!("{unpacked}:{}", std::env::var("PATH").unwrap_or_default())
+}
+
 /// A containerd of a test's own, which ends with it.
 pub struct Containerd {
     /// Asks it.
@@ -40,6 +46,7 @@ impl Containerd {
         let config = Config {
             own: folder.path().join("run"),
             root: folder.path().join("root"),
+            search_path: Some(search_path()),
             ..Config::default()
         };
         let socket = config.own.join("containerd.sock");

@@ -96,6 +96,7 @@ async fn a_board_with_images_goes_on_if_its_own_containerd_does_not_start() {
         socket: folder.path().join("machines.sock"),
         own: folder.path().join("run"),
         root,
+        search_path: Some(crate::testing::search_path()),
         record: folder.path().join("containerd.json"),
         ..Config::default()
     };

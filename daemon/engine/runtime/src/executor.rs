@@ -171,6 +171,7 @@ async fn connect(config: &Config) -> Result<Client, OpenError> {
         socket: config.containerd.clone(),
         own: config.own.clone(),
         root: config.state_dir.join("containerd"),
+        search_path: None,
         record: config.state_dir.join("containerd.json"),
         has_containers: run_blocking(has_containers).await.unwrap_or(false),
     };

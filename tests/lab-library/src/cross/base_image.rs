@@ -6,8 +6,8 @@ use anyhow::Result;
 
 use super::engine::Engine;
 use crate::{
+    apt::mirror,
     command::{call, run},
-    packages::mirror,
     paths::tools,
     setup,
 };

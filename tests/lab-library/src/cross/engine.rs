@@ -15,7 +15,8 @@ use nix::{
 };
 
 use crate::{
-    clock::wait_for, command::run, docker::without_user_settings, docker_command, paths::tools, setup,
+    clock::wait_for, command::run, docker::without_user_settings, docker_command, paths::tools, programs,
+    setup,
 };
 
 /// The API's socket in the engine's own mounts. The repository's path may be too long for a socket's address.
@@ -73,6 +74,7 @@ impl Engine {
         let log_file = tools().join("cross-engine.log");
         let log = File::create(&log_file)?;
         let process = Command::new("setpriv")
+            .env("PATH", programs::path())
             .args(ISOLATED)
             .arg(dockerd)
             .args(OPTIONS)
