@@ -24,7 +24,7 @@ struct Site<'a> {
 }
 
 #[test]
-#[ignore = "takes minutes: cargo lab test app_stores::"]
+#[ignore = "takes minutes: cargo lab test stores_add_apps"]
 fn stores_add_apps_to_the_catalog() -> Result<()> {
     let lab = &Lab::up("app-stores", 2)?;
     let (manager, worker) = manager_and_worker(lab);

@@ -20,7 +20,7 @@ struct Site<'a> {
 }
 
 #[test]
-#[ignore = "takes a minute: cargo lab test app_updates::"]
+#[ignore = "takes a minute: cargo lab test postgresql_updates_itself"]
 fn postgresql_updates_itself_and_comes_back_from_a_bad_release() -> Result<()> {
     let lab = &Lab::up("app-updates", 3)?;
     // It accepts connections, and never answers.

@@ -32,7 +32,7 @@ use lab::{
     clients, images, setup,
 };
 
-use super::{setup::Setup, verify};
+use super::{setup::Setup, show, verify};
 use aside::{Aside, ONCE};
 use choice::Choice;
 use compile::{Problems, SETTINGS, compile};
@@ -47,7 +47,7 @@ use runner::Runner;
 #[command(after_help = "Examples:\n  \
     cargo lab test                             the first tier, as CI does: setup to chaos\n  \
     cargo lab test stories vm-vpn              a group and a piece of the second tier\n  \
-    cargo lab test restores::                  the tests with this text in their names\n  \
+    cargo lab test git_apps::                  the tests with this text in their names\n  \
     cargo lab test --since main                names the groups that your changes call for\n  \
     cargo lab test --all --list                lists all groups and pieces\n  \
     cargo lab test --all                       both tiers; takes hours")]
@@ -118,6 +118,11 @@ impl Test {
         for piece in groups::second_tier().filter(|piece| choice.pieces.contains(piece)) {
             run_piece(piece, clusters.as_ref(), &report, &runner);
             runner.retry_timeouts();
+
+            // After the retries, link the usual containerd again for later tests.
+            if matches!(piece.work, Work::Containerd2(_)) {
+                report.piece(piece, || show(building(this_lab()).arg("setup")));
+            }
         }
 
         if self.all || self.no_skips {
@@ -182,25 +187,31 @@ fn run_piece(piece: &'static Piece, clusters: Option<&Suite>, report: &Report, r
             let filter = format!("default() - ({})", Filters::read()?.first_tier);
             runner.suite(piece, &stories()?.with_partition(partition), &filter)
         }
-        Work::Containerd2(filter) => [units(Aside::Alone)?, stories()?]
-            .into_iter()
-            .try_for_each(|suite| {
-                let suite = suite.with_environment([("LAB_CONTAINERD", "2".to_owned())]);
-                runner.suite(piece, &suite, &format!("default() & ({filter})"))
-            }),
+        Work::Containerd2(filter) => {
+            let suites = [units(Aside::Alone)?, stories()?];
+            let version = [("LAB_CONTAINERD", "2".to_owned())];
+            show(building(this_lab()).arg("setup").envs(version.clone()))?;
+
+            let filter = format!("default() & ({filter})");
+            suites
+                .into_iter()
+                .try_for_each(|suite| runner.suite(piece, &suite.with_environment(version.clone()), &filter))
+        }
         _ => run_commands(piece, report),
     });
 }
 
-fn run_commands(piece: &Piece, report: &Report) -> Result<()> {
-    // Not by cargo: a newer build may have replaced this program's file.
-    let this_lab = format!("/proc/{}/exe", std::process::id());
+/// This program. Not by cargo or by its path: a newer build may have replaced its file.
+fn this_lab() -> String {
+    format!("/proc/{}/exe", std::process::id())
+}
 
+fn run_commands(piece: &Piece, report: &Report) -> Result<()> {
     for line in piece.work.commands() {
         let mut command = building("sh");
         command
             .arg("-c")
-            .arg(format!("exec 2>&1; {}", line.replace("cargo lab", &this_lab)));
+            .arg(format!("exec 2>&1; {}", line.replace("cargo lab", &this_lab())));
 
         if matches!(piece.work, Work::Vm(_)) {
             // The script calls cargo, which would rebuild the workspace with other settings. It sets the

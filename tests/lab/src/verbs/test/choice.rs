@@ -100,7 +100,7 @@ fn value_of_only(name: &str) -> Result<&'static [Piece]> {
     if STORY_ALIASES.split(' ').any(|alias| alias == name) {
         eprintln!(
             "note: `--only {name}` runs the whole group `stories`. For fewer tests, name them: \
-             `cargo lab test restores::`"
+             `cargo lab test git_apps::`"
         );
         return Ok(STORIES);
     }
