@@ -245,7 +245,8 @@ fn run_named(choice: &Choice, clusters: Option<&Suite>, runner: &Runner<'_>) -> 
     Ok(())
 }
 
-/// Installs and makes what tests need and compiling does not, all at once: later, several would ask for it at the same time.
+/// Installs and makes what tests need and compiling does not, all at once: later, several would ask for it at
+/// the same time.
 fn install_for_tests() -> Result<()> {
     setup::tests(|what| println!("{what}"))?;
     nextest::install()?;
@@ -253,7 +254,8 @@ fn install_for_tests() -> Result<()> {
     images::make().map(drop)
 }
 
-/// The options of cargo for the daemon, the lab's own program, which tidies up after labs, and the tests that need root.
+/// The options of cargo for the daemon, the lab's own program, which tidies up after labs, and the tests that
+/// need root.
 fn for_clusters() -> Result<Vec<String>> {
     let programs = ["--bin=bramble", "--bin=bramble-lab"].map(str::to_owned);
     Ok([&programs[..], &targets::needing_root()?].concat())
@@ -273,7 +275,8 @@ fn lint(aside: Aside) -> Result<()> {
 /// The compiled tests that need root.
 fn clusters() -> Result<Suite> {
     let suite = Suite::list("e2e", &targets::needing_root()?, &SETTINGS)?;
-    // The programs are built already, and a real cargo would wait for the lock of the build beside these tests.
+    // The programs are built already, and a real cargo would wait for the lock of the build beside these
+    // tests.
     Ok(suite.with_environment(environment(&[("CARGO", "true")])))
 }
 

@@ -9,7 +9,8 @@ use super::{
     pieces::{FIRST_TIER, Piece, SETUP},
 };
 
-/// A third of GitHub's limit for a job: the pieces' times are from single runs, and its machines may be slower.
+/// A third of GitHub's limit for a job: the pieces' times are from single runs, and its machines may be
+/// slower.
 const JOB_MINUTES: u32 = 120;
 
 /// An entry of the matrix in `.github/workflows/nightly.yml`.

@@ -16,7 +16,8 @@ use super::{
     processors::ProcessorTime,
 };
 
-/// The lines of a failed test's error that are repeated at the end: a CI service may show only the end of a log.
+/// The lines of a failed test's error that are repeated at the end: a CI service may show only the end of a
+/// log.
 const ERROR_LINES: usize = 12;
 
 /// Results so far.
@@ -110,7 +111,8 @@ impl Report {
         }
     }
 
-    /// The first output of flaky tests, the skipped tests, the errors of failed tests, and a line for each piece.
+    /// The first output of flaky tests, the skipped tests, the errors of failed tests, and a line for each
+    /// piece.
     pub fn table(&self) -> String {
         let rows = self.rows();
         let flaky = rows.values().flat_map(|row| &row.flaky);
@@ -138,7 +140,8 @@ impl Report {
         self.result()
     }
 
-    /// An error if a piece failed. Tests call this: in their output, the table's lines would count as their own notes.
+    /// An error if a piece failed. Tests call this: in their output, the table's lines would count as their
+    /// own notes.
     pub fn result(&self) -> Result<()> {
         let rows = self.rows();
         let failed = rows.values().filter(|row| !row.failures.is_empty()).count();
