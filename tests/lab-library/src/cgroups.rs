@@ -235,6 +235,7 @@ impl Group {
             for below in tree(&dir).into_iter().rev().filter(|one| *one != dir) {
                 remove(&below)?;
             }
+            withdraw_controllers(&dir)?;
         }
         Ok(())
     }
@@ -313,6 +314,16 @@ fn delegate(dir: &Path) {
     for one in controllers.split_whitespace() {
         let _ = fs::write(dir.join("cgroup.subtree_control"), format!("+{one}"));
     }
+}
+
+/// Takes controllers back from the groups below `dir`. Until then, version 2 lets no process join `dir`.
+fn withdraw_controllers(dir: &Path) -> Result<()> {
+    let file = dir.join("cgroup.subtree_control");
+    for controller in fs::read_to_string(&file).unwrap_or_default().split_whitespace() {
+        fs::write(&file, format!("-{controller}"))
+            .with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    Ok(())
 }
 
 fn children(dir: &Path) -> Vec<PathBuf> {
