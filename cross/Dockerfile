@@ -6,7 +6,7 @@ RUN apt-get update \
         gcc libc6-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross protobuf-compiler libprotobuf-dev \
         bzip2 ca-certificates git openssh-client openssh-sftp-server procps restic xz-utils \
     && rm -rf /var/lib/apt/lists/*
-COPY fetch-qemu /usr/local/bin/
+COPY debian-archive fetch-qemu /usr/local/bin/
 RUN fetch-qemu /usr/local/bin/qemu-aarch64-static
 # The entrypoint adds the caller's account. Without setuid programs, write access to the accounts doesn't lead to root.
 RUN chmod a+w /etc/passwd && find /usr -type f -perm /6000 -exec chmod a-s {} +

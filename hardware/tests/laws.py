@@ -224,11 +224,29 @@ class Laws(unittest.TestCase):
                 self.assertIn(f"usage: image/{name}", done.stdout, done.stderr)
 
     def test_an_image_s_packages_come_from_a_mirror_of_debian(self):
-        """Also on Ubuntu."""
-        for own, wanted in (("http://near.example/debian/", "http://near.example/debian"),
-                            ("http://archive.ubuntu.com/ubuntu", "http://deb.debian.org/debian")):
-            done = library(f'. "{REPOSITORY}/image/lib/options.sh"; apt-get() {{ echo {own}; }}; own_mirror')
-            self.assertEqual(done.stdout.decode(), f"{wanted}\n", done.stderr)
+        """With any form of sources, without lists, and also on Ubuntu."""
+        near = "http://near.example/mirror"
+        default = "http://deb.debian.org/debian"
+        vendor = "deb http://vendor.example/debian bookworm main\n"
+        cases = (
+            ("a.list", f"deb {near}-security trixie-security main\ndeb {near}/ trixie main\n", near),
+            ("a.list", f"{vendor}deb {near} bookworm main\ndeb {near} bookworm-updates main\n", near),
+            ("a.sources", f"Types: deb\nURIs: {near}\nSuites: trixie\nComponents: main\n", near),
+            ("a.sources", "Types: deb\nURIs: mirror+file://HERE/mirrors\nSuites: trixie\nComponents: main\n", near),
+            ("a.list", f"{vendor}deb http://near.example/ubuntu noble-updates main\n", default),
+            ("a.list", "", default),
+        )
+        if not shutil.which("apt-get"):
+            self.skipTest("needs apt")
+        for name, sources, wanted in cases:
+            with self.subTest(sources), tempfile.TemporaryDirectory() as folder:
+                place = pathlib.Path(folder)
+                (place / "sources.list.d").mkdir()
+                (place / "sources.list.d" / name).write_text(sources.replace("HERE", folder))
+                (place / "mirrors").write_text(f"# The nearest.\n{near}\tpriority:1\n")
+                (place / "config").write_text("".join(f'Dir::{key} "{folder}";\n' for key in ("Etc", "Cache", "State::Lists")))
+                done = library(f'. "{REPOSITORY}/image/lib/options.sh"; APT_CONFIG={folder}/config own_mirror')
+                self.assertEqual(done.stdout.decode(), f"{wanted}\n", done.stderr)
 
     def test_shellcheck_has_nothing_to_say(self):
         """Of any script in the repository."""

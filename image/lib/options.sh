@@ -42,9 +42,7 @@ END
 
 # This machine's Debian mirror, whatever its suite; Debian's default mirror on other distributions.
 own_mirror() {
-    # shellcheck disable=SC2016 # apt's own variable.
-    apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' |
-        awk '/\/debian\/*$/ && !found { sub(/\/*$/, ""); print; found = 1 } END { if (!found) print "http://deb.debian.org/debian" }'
+    "$(dirname "${BASH_SOURCE[0]}")/../../cross/debian-archive" mirror
 }
 
 read_options() {

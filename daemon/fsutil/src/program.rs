@@ -17,9 +17,12 @@ const FOLDERS: [&str; 6] = [
     "/usr/lib/drbd",
 ];
 
-/// Finds a program.
+/// Finds a program in the system's folders, or else on the `PATH`.
 pub fn find(name: &str) -> Option<PathBuf> {
-    let mut paths = FOLDERS.iter().map(|folder| Path::new(folder).join(name));
+    let search_path = std::env::var_os("PATH").unwrap_or_default();
+    let others = std::env::split_paths(&search_path).filter(|folder| folder.is_absolute());
+    let folders = FOLDERS.iter().map(|folder| Path::new(folder).to_owned());
+    let mut paths = folders.chain(others).map(|folder| folder.join(name));
     paths.find(|path| path.is_file())
 }
 

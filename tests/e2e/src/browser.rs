@@ -103,6 +103,7 @@ impl Browser {
             .args(ARGUMENTS)
             // The database of authorities and the choice of fonts are in the home folder.
             .env("HOME", profile.path())
+            .env("PATH", lab::programs::path())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())

@@ -183,7 +183,7 @@ fn images(lab: &Lab) -> Result<()> {
     pruned(lab, board)?;
     let lines = "set -e; d=$(mktemp -d); trap 'rm -rf $d' EXIT; cd $d; id=$(docker images -q mine:1); docker save -o x.tar mine:1; \
         docker rmi mine:1 busybox:latest; docker load -i x.tar; [ $(docker images -q mine:1) = $id ] && echo the same id; \
-        gzip x.tar; docker load -i x.tar.gz; mkdir bin; cp /bin/busybox bin/sleep; \
+        gzip x.tar; docker load -i x.tar.gz; mkdir bin; cp $(command -v busybox) bin/sleep; \
         tar cJ bin | docker import -c 'CMD [\"/bin/sleep\",\"1000\"]' - made:1";
     let said = script(board, lines)?;
     contains(&said, "Untagged: mine:1")?;

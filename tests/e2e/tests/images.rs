@@ -64,7 +64,7 @@ fn unused_images_go_when_a_card_gets_full() -> Result<()> {
 /// Makes an image of one layer on a board, with a file that is called as the image.
 fn import(board: &Board, name: &str) -> Result<()> {
     let lines = format!(
-        "set -e; d=$(mktemp -d); trap 'rm -rf $d' EXIT; cd $d; mkdir bin; cp /bin/busybox bin/sleep; printf original >{name}; \
+        "set -e; d=$(mktemp -d); trap 'rm -rf $d' EXIT; cd $d; mkdir bin; cp $(command -v busybox) bin/sleep; printf original >{name}; \
          tar c bin {name} | docker import -c 'CMD [\"/bin/sleep\",\"1000\"]' - {name}:1"
     );
     board.sh(&["sh", "-c", &lines]).ok().map(drop)

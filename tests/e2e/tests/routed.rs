@@ -169,7 +169,7 @@ fn warnings_become(lab: &Lab, expected: &[&str]) -> Result<()> {
 fn image_and_volume(lab: &Lab, near: &Board, far: &Board) -> Result<()> {
     script(
         near,
-        "set -e; d=$(mktemp -d); trap 'rm -rf $d' EXIT; cd $d; mkdir bin; cp /bin/busybox bin/sleep; \
+        "set -e; d=$(mktemp -d); trap 'rm -rf $d' EXIT; cd $d; mkdir bin; cp $(command -v busybox) bin/sleep; \
          tar c bin | docker import -c 'CMD [\"/bin/sleep\",\"1000\"]' - made-here:1",
     )?;
     // The volume gets the image's files.
@@ -182,7 +182,10 @@ fn image_and_volume(lab: &Lab, near: &Board, far: &Board) -> Result<()> {
     settled(lab, near, "keeper", 1)?;
     bramble(near, &["volume", "move", "kept", &near.name()]).ok()?;
     let moved = std::fs::read(near.state_dir().join("volumes/kept/_data/sleep"))?;
-    ensure!(moved == std::fs::read("/bin/busybox")?, "the moved file differs");
+    ensure!(
+        moved == std::fs::read(lab::call("sh", &["-c", "command -v busybox"])?)?,
+        "the moved file differs"
+    );
     Ok(())
 }
 

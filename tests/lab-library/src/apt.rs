@@ -6,13 +6,15 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 
-use crate::{command::run, paths::tools};
+use crate::{
+    command::run,
+    paths::{repository, tools},
+};
 
 /// The release of Bramble's image.
 pub(crate) const SUITE: &str = "trixie";
-const KEYS: &str = "/usr/share/keyrings/debian-archive-keyring.gpg";
 
 /// The packages of one release of Debian, for one architecture.
 #[derive(Debug, Clone, Copy)]
@@ -81,40 +83,36 @@ impl Archive {
         let config = self.folder().join("apt.conf");
         ensure!(config.is_file(), "there is no list of packages yet");
         let mut command = Command::new("apt-get");
-        command.arg("--quiet").env("APT_CONFIG", config);
+        command.args(["--quiet", "--config-file"]).arg(config);
         Ok(command)
     }
 
-    /// Fetches the list of packages.
+    /// Fetches the list of packages, unless it is there.
+    pub(crate) fn fetch_list(self) -> Result<()> {
+        self.apt_get().map(drop).or_else(|_| self.update())
+    }
+
     fn update(self) -> Result<()> {
-        let Archive { suite, architecture } = self;
-        let apt = self.folder();
-        for folder in ["lists/partial", "cache/archives/partial"] {
-            fs::create_dir_all(apt.join(folder))?;
-        }
-        fs::write(
-            apt.join("sources.list"),
-            format!("deb [signed-by={KEYS}] {} {suite} main\n", mirror()?),
-        )?;
+        fs::create_dir_all(self.folder())?;
+        let turn = fs::File::open(self.folder())?;
+        turn.lock()?;
 
-        let at = apt.display();
-        let config = format!(
-            "Dir::State::Lists \"{at}/lists\";\nDir::State::status \"/dev/null\";\nDir::Cache \"{at}/cache\";\n\
-             Dir::Etc::sourcelist \"{at}/sources.list\";\nDir::Etc::sourceparts \"/dev/null\";\n\
-             APT::Sandbox::User \"root\";\nAPT::Architecture \"{architecture}\";\n\
-             APT::Architectures \"{architecture}\";\n"
+        let updated = run(debian_archive()
+            .arg("apt")
+            .arg(self.folder())
+            .args([self.suite, self.architecture]));
+        ensure!(
+            updated.success(),
+            "cannot get the list of packages of Debian {}: check the network and apt's proxy\n{}",
+            self.suite,
+            updated.stderr.trim_end()
         );
-        fs::write(apt.join("apt.conf"), config)?;
-
-        let updated = run(self.apt_get()?.arg("update")).ok();
-        updated
-            .map(drop)
-            .with_context(|| format!("cannot get the list of packages of Debian {suite}"))
+        Ok(())
     }
 }
 
 /// The packages that `apt-get install --simulate` would install.
-pub(crate) fn planned(plan: &str) -> impl Iterator<Item = &str> {
+fn planned(plan: &str) -> impl Iterator<Item = &str> {
     plan.lines()
         .filter_map(|line| line.strip_prefix("Inst ")?.split(' ').next())
 }
@@ -138,20 +136,11 @@ fn try_twice(folder: &Path, fill: impl Fn() -> Result<()>, mend: impl FnOnce() -
 
 /// The server that the machine gets Debian's packages from.
 pub(crate) fn mirror() -> Result<String> {
-    let ask = || {
-        let format = ["indextargets", "--format", "$(LABEL) $(COMPONENT) $(SITE)"];
-        run(Command::new("apt-get").args(format).arg("Created-By: Packages")).ok()
-    };
-    let first = |known: String| {
-        let found = known.lines().find_map(|line| line.strip_prefix("Debian main "));
-        found.map(str::to_owned)
-    };
-    if let Some(mirror) = first(ask()?) {
-        return Ok(mirror);
-    }
-    // A machine that never asked for its lists doesn't know whose they are.
-    run(Command::new("apt-get").args(["--quiet=2", "update"])).ok()?;
-    first(ask()?).context("this machine's apt has no source of Debian's main packages")
+    run(debian_archive().arg("mirror")).ok()
+}
+
+fn debian_archive() -> Command {
+    Command::new(repository().join("cross/debian-archive"))
 }
 
 #[cfg(test)]

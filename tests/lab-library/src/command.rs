@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-use crate::Timeout;
+use crate::{Timeout, programs};
 
 /// The exit code of `timeout` when it has ended its command.
 pub(crate) const TIMED_OUT: i32 = 124;
@@ -104,6 +104,7 @@ pub fn run_with(command: &mut Command, input: Stdio) -> CommandOutput {
 /// Runs a program with `input` on its standard input and gives its standard output.
 pub(crate) fn feed(program: &str, args: &[&str], input: &str) -> Result<String> {
     let mut child = Command::new(program)
+        .env("PATH", programs::path())
         .args(args)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -131,7 +132,7 @@ pub(crate) fn feed(program: &str, args: &[&str], input: &str) -> Result<String> 
 /// # Errors
 /// When it fails: with the command, exit code and both outputs.
 pub fn call<S: AsRef<OsStr>>(program: &str, args: &[S]) -> Result<String> {
-    run(Command::new(program).args(args)).ok()
+    run(Command::new(program).env("PATH", programs::path()).args(args)).ok()
 }
 
 /// A command as one would type it.

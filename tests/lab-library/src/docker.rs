@@ -23,9 +23,10 @@ const LIMIT: Duration = Duration::from_secs(120);
 /// As much output of a running command as is kept.
 const MOST: usize = 16 << 20;
 
-/// A program on the PATH.
+/// A program on the lab's PATH. Snaps don't count, because they can't see the lab's files.
 pub(crate) fn on_path(program: &str) -> Option<PathBuf> {
     std::env::split_paths(&programs::path())
+        .filter(|dir| !dir.starts_with("/snap"))
         .map(|dir: PathBuf| dir.join(program))
         .find(|file| file.is_file())
 }

@@ -24,14 +24,14 @@ pub fn docker_command() -> PathBuf {
     folder().join("docker")
 }
 
-/// Chooses the newest docker command that this machine can get: conda-forge's, the machine's own, or Debian's.
+/// Chooses the newest docker command that this machine can get: conda-forge's, the machine's own, or the image's.
 pub(crate) fn choose() -> Result<()> {
     let program = if on_path("micromamba").is_some() {
         packages::conda(NEWEST)?.join("bin/docker")
     } else if docker_command().is_file() {
         return Ok(());
     } else {
-        on_path("docker").map_or_else(oldest, Ok)?
+        on_path("docker").map_or_else(of_image, Ok)?
     };
     let link = |_: &Path| {
         fs::create_dir_all(folder())?;

@@ -51,6 +51,17 @@ impl Janitor {
         Ok(Janitor(child))
     }
 
+    /// Runs `work`, and has the lab removed if this process dies meanwhile.
+    ///
+    /// # Errors
+    /// Those of [`Janitor::start`] and of `work`.
+    pub fn during<T>(lab: &Name, work: impl FnOnce() -> Result<T>) -> Result<T> {
+        let janitor = Janitor::start(lab)?;
+        let result = work();
+        janitor.dismiss();
+        result
+    }
+
     /// Ends the process, as the lab is to stay or was removed.
     pub fn dismiss(mut self) {
         if let Some(mut pipe) = self.0.stdin.take() {

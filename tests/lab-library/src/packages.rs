@@ -175,17 +175,16 @@ fn conda_or_advice(name: &str, by_hand: &str) -> Result<PathBuf> {
 /// # Errors
 /// Those of `fill`, or when the folder can't be made.
 pub fn once(name: &str, stamp: &str, fill: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
-    let (folder, done) = (tools().join(name), tools().join(format!("{name}.stamp")));
-    let is_filled =
-        || fs::read_to_string(&done).is_ok_and(|filled_for| filled_for == stamp) && folder.is_dir();
+    let folder = tools().join(name);
+    let done = stamp_file(name);
     // Every lab asks for its tools when it starts, and must not wait for other downloads.
-    if is_filled() {
+    if is_filled(name, stamp) {
         return Ok(folder);
     }
     fs::create_dir_all(tools())?;
     let lock = fs::File::create(tools().join("lock"))?;
     lock.lock()?;
-    if is_filled() {
+    if is_filled(name, stamp) {
         return Ok(folder);
     }
     fs::write(&done, "")?;
@@ -196,4 +195,14 @@ pub fn once(name: &str, stamp: &str, fill: impl FnOnce(&Path) -> Result<()>) -> 
     fill(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
     fs::write(done, stamp)?;
     Ok(folder)
+}
+
+/// Whether [`once`] has nothing to do.
+pub(crate) fn is_filled(name: &str, stamp: &str) -> bool {
+    fs::read_to_string(stamp_file(name)).is_ok_and(|filled_for| filled_for == stamp)
+        && tools().join(name).is_dir()
+}
+
+fn stamp_file(name: &str) -> PathBuf {
+    tools().join(format!("{name}.stamp"))
 }

@@ -18,7 +18,7 @@ pub(crate) fn install() -> Result<()> {
         fs::create_dir_all(labs())?;
         let lock = fs::File::create(labs().join("lock"))?;
         lock.lock()?;
-        setup::setup(|_| ())?;
+        setup::quietly()?;
         cargo::build_quietly()?;
         images::make()?;
         *done = true;

@@ -15,7 +15,7 @@ use anyhow::{Context, Result, bail};
 use crate::{
     apt::{self, Archive},
     command::run,
-    packages::once,
+    packages::{is_filled, once},
     paths::tools,
 };
 
@@ -23,9 +23,9 @@ use crate::{
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Bundle {
     name: &'static str,
-    archive: Archive,
+    pub archive: Archive,
     packages: &'static [&'static str],
-    programs: &'static [&'static str],
+    pub programs: &'static [&'static str],
 }
 
 const CONTAINERD: Bundle = Bundle {
@@ -41,19 +41,41 @@ const CONTAINERD_2: Bundle = Bundle {
     ..CONTAINERD
 };
 
-pub(crate) const RUNTIMES: Bundle = Bundle {
-    name: "runtimes",
-    archive: apt::IMAGE,
-    packages: &["crun", "runc"],
-    programs: &["crun", "runc"],
-};
+pub(crate) const RUNTIMES: Bundle = Bundle::new("runtimes", &["crun", "runc"], &["crun", "runc"]);
+pub(crate) const REGISTRY: Bundle = Bundle::new("registry", &["docker-registry"], &["docker-registry"]);
+pub(crate) const BUSYBOX: Bundle = Bundle::new("busybox", &["busybox-static"], &["busybox"]);
+pub(crate) const IPROUTE: Bundle = Bundle::new("iproute", &["iproute2"], &["bridge", "ip", "ss", "tc"]);
+pub(crate) const NFTABLES: Bundle = Bundle::new("nftables", &["nftables"], &["nft"]);
+pub(crate) const KNOT: Bundle = Bundle::new("knot", &["knot"], &["knotd"]);
+pub(crate) const CHROMIUM: Bundle = Bundle::new("chromium", &["chromium", "chromium-common"], &["chromium"]);
+pub(crate) const EXT4: Bundle = Bundle::new(
+    "ext4",
+    &["e2fsprogs"],
+    &[
+        "chattr",
+        "debugfs",
+        "dumpe2fs",
+        "e2fsck",
+        "mke2fs",
+        "mkfs.ext4",
+        "resize2fs",
+        "tune2fs",
+    ],
+);
+pub(crate) const QEMU: Bundle = Bundle::new(
+    "qemu",
+    &[
+        "ipxe-qemu",
+        "qemu-system-arm",
+        "qemu-system-common",
+        "qemu-system-data",
+        "qemu-utils",
+    ],
+    &["qemu-img", "qemu-system-aarch64"],
+);
 
-pub(crate) const REGISTRY: Bundle = Bundle {
-    name: "registry",
-    archive: apt::IMAGE,
-    packages: &["docker-registry"],
-    programs: &["docker-registry"],
-};
+/// Chromium's own folder. `usr/bin/chromium` is a script with absolute paths.
+const CHROMIUM_FOLDER: &str = "usr/lib/chromium";
 
 /// The containerd that `LAB_CONTAINERD` selects.
 pub(crate) fn containerd() -> Result<Bundle> {
@@ -79,41 +101,66 @@ pub fn path() -> OsString {
 }
 
 impl Bundle {
-    /// Puts the programs into [`folder`]. Returns whether they had to be fetched.
-    pub(crate) fn provide(&self, mut tell: impl FnMut(&str)) -> Result<bool> {
-        // The programs contain the path of their libraries, so a repository that has moved needs new ones.
-        let stamp = format!("{self:?} {}", tools().display());
-        let mut fetched = false;
-        let root = once(&format!("programs-{}", self.name), &stamp, |root| {
+    const fn new(name: &'static str, packages: &'static [&str], programs: &'static [&str]) -> Self {
+        Bundle {
+            name,
+            archive: apt::IMAGE,
+            packages,
+            programs,
+        }
+    }
+
+    /// Whether [`folder`] has this bundle's programs.
+    pub(crate) fn is_provided(&self) -> bool {
+        let root = tools().join(self.folder_name());
+        let is_linked =
+            |name| fs::read_link(folder().join(name)).is_ok_and(|target| target.starts_with(&root));
+        is_filled(&self.folder_name(), &self.stamp()) && self.programs.iter().all(is_linked)
+    }
+
+    /// Puts the programs into [`folder`].
+    pub(crate) fn provide(&self, mut tell: impl FnMut(&str)) -> Result<()> {
+        let root = once(&self.folder_name(), &self.stamp(), |root| {
             tell(&format!(
                 "unpacking {} into target/lab/tools",
                 self.packages.join(" ")
             ));
-            fetched = true;
             self.unpack(root)
         })?;
+        self.programs
+            .iter()
+            .try_for_each(|name| link(&find(&root, name)?, name))
+    }
 
-        for name in self.programs {
-            link(&find(&root, name)?, name)?;
-        }
-        Ok(fetched)
+    fn folder_name(&self) -> String {
+        format!("programs-{}", self.name)
+    }
+
+    /// The programs contain the path of their libraries, so a repository that has moved needs new programs.
+    fn stamp(&self) -> String {
+        format!("{self:?} {}", tools().display())
     }
 
     fn unpack(&self, root: &Path) -> Result<()> {
         self.archive
             .unpack_with_libraries(root, &[self.packages, &["patchelf"]].concat())?;
-        for name in self.programs {
-            let program = find(root, name)?;
-            if lacks_libraries(&program) {
-                use_unpacked_libraries(root, &program)?;
-            }
-        }
-        Ok(())
+
+        let mut programs = self
+            .programs
+            .iter()
+            .map(|name| find(root, name))
+            .collect::<Result<Vec<_>>>()?;
+        // Chromium does not start without this helper.
+        programs.extend(find(root, "chrome_crashpad_handler"));
+        programs
+            .iter()
+            .filter(|program| lacks_libraries(program))
+            .try_for_each(|program| use_unpacked_libraries(root, program))
     }
 }
 
 fn find(root: &Path, name: &str) -> Result<PathBuf> {
-    let places = ["usr/sbin", "usr/bin"].map(|folder| root.join(folder).join(name));
+    let places = [CHROMIUM_FOLDER, "usr/bin", "usr/sbin"].map(|folder| root.join(folder).join(name));
     let found = places.into_iter().find(|file| file.is_file());
     found.with_context(|| {
         format!(
@@ -142,15 +189,26 @@ fn use_unpacked_libraries(root: &Path, program: &Path) -> Result<()> {
         _ => "ld-linux-x86-64.so.2",
     });
 
-    let mut patchelf = Command::new(&loader);
-    patchelf
-        .arg("--library-path")
-        .arg(&libraries)
-        .arg(find(root, "patchelf")?);
-    patchelf.arg("--set-interpreter").arg(&loader);
-    // Unlike RUNPATH, RPATH also applies to the libraries' own dependencies.
-    patchelf.args(["--force-rpath", "--set-rpath"]).arg(&libraries);
-    run(patchelf.arg(program)).ok().map(drop)
+    let patchelf = || {
+        let mut command = Command::new(&loader);
+        command
+            .arg("--library-path")
+            .arg(&libraries)
+            .arg(root.join("usr/bin/patchelf"));
+        command
+    };
+
+    // Unlike RUNPATH, RPATH also applies to the dependencies of libraries, unless a library has a RUNPATH.
+    let pulse = libraries.join("libpulse.so.0");
+    if pulse.exists() {
+        run(patchelf().arg("--remove-rpath").arg(pulse)).ok()?;
+    }
+    let search = env::join_paths([Path::new("$ORIGIN"), &libraries, &libraries.join("pulseaudio")])?;
+
+    let mut command = patchelf();
+    command.arg("--set-interpreter").arg(&loader);
+    command.args(["--force-rpath", "--set-rpath"]).arg(search);
+    run(command.arg(program)).ok().map(drop)
 }
 
 fn link(program: &Path, name: &str) -> Result<()> {

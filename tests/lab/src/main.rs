@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use clap::Parser;
 
 mod arrows_table;
+mod supervisor;
 mod verbs;
 
 /// Run a cluster of boards on this machine, and build and test the project.
@@ -27,7 +28,13 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
-    match Arguments::parse().verb.run() {
+    let result = match Arguments::parse().verb {
+        // A shell handles Ctrl-C itself, and a janitor never gets it.
+        verb @ (verbs::Verb::Sh(_) | verbs::Verb::Janitor(_)) => verb.run(),
+        verb => supervisor::supervise(|| verb.run()),
+    };
+
+    match result {
         Ok(code) => code,
         Err(error) => {
             eprintln!("error: {error:#}");

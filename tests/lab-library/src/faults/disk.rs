@@ -63,9 +63,12 @@ impl Board {
         );
         let card = self.card();
         fs::File::create(&card)?.set_len(megabytes << 20)?;
-        run(Command::new("mkfs.ext4").arg("-q").arg(&card))
-            .ok()
-            .context("cannot make the card's file system")?;
+        run(Command::new("mkfs.ext4")
+            .env("PATH", crate::programs::path())
+            .arg("-q")
+            .arg(&card))
+        .ok()
+        .context("cannot make the card's file system")?;
         Ok(())
     }
 

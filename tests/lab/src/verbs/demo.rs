@@ -2,9 +2,9 @@
 
 use anyhow::{Context, Result};
 use clap::Args;
-use lab::Stopwatch;
+use lab::{Janitor, Stopwatch};
 
-use super::{Which, build::Build, session, setup::Setup, up::Up};
+use super::{Which, build::Build, session, up::Up};
 
 /// Install what is missing, build the daemon, start three boards, and run services on them
 #[derive(Debug, Args)]
@@ -18,11 +18,24 @@ impl Demo {
     pub fn run(self) -> Result<()> {
         let since = Stopwatch::now();
         let name = self.which.name.clone();
+        lab::setup::require_root()?;
         lab::must_be_free(&name)?;
+
         heading(since, "what this machine lacks");
-        Setup {}.run()?;
+        if !lab::setup::demo(|what| println!("{what}"))? {
+            println!("nothing to install");
+        }
+
         heading(since, "the daemon");
         Build {}.run()?;
+
+        // The build takes minutes, and the janitor must not remove a lab that somebody has made meanwhile.
+        lab::must_be_free(&name)?;
+        Janitor::during(&name, || self.show(since))
+    }
+
+    fn show(self, since: Stopwatch) -> Result<()> {
+        let name = self.which.name.clone();
         heading(since, "images, a switch, a registry and three boards");
         let lab = Up {
             boards: 3,

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::Args;
-use lab::kept_logs;
+use lab::{Janitor, kept_logs};
 
 use super::Which;
 
@@ -17,7 +17,9 @@ pub struct Down {
 impl Down {
     pub fn run(self) -> Result<()> {
         let name = self.which.name;
-        if lab::down(&name)? {
+        if lab::must_be_free(&name).is_err() {
+            lab::setup::require_root()?;
+            Janitor::during(&name, || lab::down(&name))?;
             println!(
                 "the lab {name} is gone; its logs are in {}",
                 kept_logs(&name).display()

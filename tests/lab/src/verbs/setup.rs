@@ -3,11 +3,9 @@
 use anyhow::Result;
 use clap::Args;
 
-/// Install the packages that the lab needs
+/// Check this machine, and install or unpack the packages that the lab needs
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Example:\n  cargo lab setup        Debian packages by apt-get; does nothing when all are there"
-)]
+#[command(after_help = "Example:\n  cargo lab setup        adds no service; does nothing when all are there")]
 pub struct Setup {}
 
 impl Setup {

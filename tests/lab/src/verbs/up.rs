@@ -4,7 +4,7 @@ use std::io::{IsTerminal, Write, stdout};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use lab::{Lab, Options, Readiness, Stopwatch, cargo::daemon_binary};
+use lab::{Janitor, Lab, Options, Readiness, Stopwatch, cargo::daemon_binary};
 
 use super::Which;
 
@@ -43,12 +43,17 @@ pub struct Up {
 
 impl Up {
     pub fn run(self) -> Result<()> {
-        lab::must_be_free(&self.which.name)?;
+        let name = self.which.name.clone();
+        lab::setup::require_root()?;
+        lab::must_be_free(&name)?;
+
         super::setup::Setup {}.run()?;
         if !self.docker {
             super::build::Build {}.run()?;
         }
-        let lab = self.make()?;
+
+        lab::must_be_free(&name)?;
+        let lab = Janitor::during(&name, || self.make())?;
         println!("export DOCKER_HOST={}", lab.board(1).docker_host());
         Ok(())
     }

@@ -1,0 +1,80 @@
+//! Runs the command in a child process, so that after Ctrl-C the prompt returns only when the machine is tidy.
+//!
+//! The child just dies. Janitors then remove its labs, and dpkg finishes an installation that it has begun.
+//! This process adopts them all, and waits for them.
+
+use std::{
+    env,
+    io::{Write, stderr},
+    process::ExitCode,
+    time::Duration,
+};
+
+use anyhow::{Context, Result};
+use nix::{
+    errno::Errno,
+    sys::{
+        prctl,
+        signal::{SigSet, Signal, kill, raise},
+        wait::{WaitPidFlag, WaitStatus, waitpid},
+    },
+    unistd::Pid,
+};
+
+/// The variable with the supervisor's process ID.
+const SUPERVISOR: &str = "BRAMBLE_LAB_SUPERVISOR";
+const TIDY_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Runs `work` in a copy of this process, which has the lab's programs on its PATH.
+pub fn supervise(work: impl FnOnce() -> Result<ExitCode>) -> Result<ExitCode> {
+    if env::var(SUPERVISOR).is_ok_and(|pid| pid == Pid::parent().to_string()) {
+        prctl::set_pdeathsig(Signal::SIGKILL)?;
+        return work();
+    }
+
+    // qemu-user lacks this call. Janitors still tidy up there, but nobody waits for them.
+    let _ = prctl::set_child_subreaper(true);
+    let child = verdict::target_command(env::current_exe()?)
+        .args(env::args_os().skip(1))
+        .env(SUPERVISOR, Pid::this().to_string())
+        .env("PATH", lab::programs::path())
+        .spawn()
+        .context("cannot start the lab's program")?;
+    let child = Pid::from_raw(child.id().try_into()?);
+
+    // Only now, or the child would inherit the mask.
+    let signals = SigSet::from_iter([Signal::SIGCHLD, Signal::SIGHUP, Signal::SIGINT, Signal::SIGTERM]);
+    signals.thread_block()?;
+    let fatal = loop {
+        match reap()? {
+            WaitStatus::Exited(pid, code) if pid == child => return Ok(u8::try_from(code)?.into()),
+            WaitStatus::Signaled(pid, signal, _) if pid == child => break signal,
+            WaitStatus::StillAlive => match signals.wait()? {
+                Signal::SIGCHLD => {}
+                signal => kill(child, signal)?,
+            },
+            _ => {}
+        }
+    };
+
+    // The reader of a pipe may have been interrupted too.
+    let _ = writeln!(stderr(), "\ninterrupted by {fatal}: tidying up");
+    lab::wait_for("the end of the command's processes", TIDY_TIMEOUT, || {
+        loop {
+            match reap() {
+                Err(Errno::ECHILD) => return Ok(Some(())),
+                Ok(WaitStatus::StillAlive) => return Ok(None),
+                other => other?,
+            };
+        }
+    })?;
+
+    // A shell stops its script only if the command has died of the signal.
+    signals.thread_unblock()?;
+    raise(fatal)?;
+    Ok(ExitCode::FAILURE)
+}
+
+fn reap() -> nix::Result<WaitStatus> {
+    waitpid(None, Some(WaitPidFlag::WNOHANG))
+}
