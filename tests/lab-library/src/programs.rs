@@ -145,6 +145,11 @@ impl Bundle {
         self.archive
             .unpack_with_libraries(root, &[self.packages, &["patchelf"]].concat())?;
 
+        if self.name == QEMU.name {
+            // QEMU looks for its modules and firmware below this link, in place of the machine's root.
+            symlink(root, root.join("usr/bin/qemu-bundle"))?;
+        }
+
         let mut programs = self
             .programs
             .iter()

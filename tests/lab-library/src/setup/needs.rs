@@ -133,7 +133,7 @@ pub(super) fn machines() -> Vec<Need> {
         ]);
     } else {
         // Ubuntu's QEMU has a service.
-        needs.push(Unpacked(programs::QEMU));
+        needs.push(Fallback(programs::QEMU));
     }
     needs
 }
