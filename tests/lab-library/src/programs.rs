@@ -69,9 +69,11 @@ pub(crate) const QEMU: Bundle = Bundle::new(
         "qemu-system-arm",
         "qemu-system-common",
         "qemu-system-data",
+        "qemu-system-x86",
         "qemu-utils",
+        "seabios",
     ],
-    &["qemu-img", "qemu-system-aarch64"],
+    &["qemu-img", "qemu-system-aarch64", "qemu-system-x86_64"],
 );
 
 /// Chromium's own folder. `usr/bin/chromium` is a script with absolute paths.

@@ -186,7 +186,7 @@ pub(crate) fn engine(mut tell: impl FnMut(&str)) -> Result<PathBuf> {
     if !tools().join("engine").exists() {
         tell("fetching Docker's engine into target/lab/tools");
     }
-    let file = if host::is_debian() {
+    let file = if host::system_is("ID=debian") {
         "usr/sbin/dockerd"
     } else {
         "usr/bin/dockerd"

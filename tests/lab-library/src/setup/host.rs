@@ -19,10 +19,10 @@ pub(super) fn installed(package: &str) -> bool {
     asked.ok().is_ok_and(|status| status == "installed")
 }
 
-/// False on Ubuntu.
-pub(super) fn is_debian() -> bool {
+/// Whether `/etc/os-release` has this line.
+pub(super) fn system_is(wanted: &str) -> bool {
     let system = fs::read_to_string("/etc/os-release").unwrap_or_default();
-    system.lines().any(|line| line == "ID=debian")
+    system.lines().any(|line| line == wanted)
 }
 
 pub(super) fn script(verb: &str) -> Command {

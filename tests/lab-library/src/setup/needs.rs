@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 
-use super::host::{installed, is_debian};
+use super::host::{installed, system_is};
 use crate::{
     cargo,
     docker::on_path,
@@ -126,13 +126,13 @@ pub(super) fn machines() -> Vec<Need> {
     ];
     needs.extend(busybox());
 
-    if is_debian() {
+    if system_is("VERSION_CODENAME=bookworm") {
         needs.extend([
             Program("qemu-system-arm", "qemu-system-aarch64"),
             Program("qemu-utils", "qemu-img"),
         ]);
     } else {
-        // Ubuntu's QEMU has a service.
+        // On Debian 13 and Ubuntu, QEMU's packages have services.
         needs.push(Fallback(programs::QEMU));
     }
     needs
