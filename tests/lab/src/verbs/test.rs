@@ -106,6 +106,9 @@ impl Test {
         if choice.pieces != [&VERIFY] {
             setup::require_root()?;
         }
+        if choice.pieces.contains(&&SETUP) {
+            setup::check_for_tests(|what| println!("{what}"))?;
+        }
 
         let report = Report::begin();
         let runner = Runner::new(&report);
