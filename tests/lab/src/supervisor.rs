@@ -4,7 +4,8 @@
 //! This process adopts them all, and waits for them.
 
 use std::{
-    env,
+    collections::HashSet,
+    env, fs,
     io::{Write, stderr},
     process::ExitCode,
     time::Duration,
@@ -18,7 +19,7 @@ use nix::{
         signal::{SigSet, Signal, kill, raise},
         wait::{WaitPidFlag, WaitStatus, waitpid},
     },
-    unistd::Pid,
+    unistd::{Pid, getpgid, getsid},
 };
 
 /// The variable with the supervisor's process ID.
@@ -59,7 +60,14 @@ pub fn supervise(work: impl FnOnce() -> Result<ExitCode>) -> Result<ExitCode> {
 
     // The reader of a pipe may have been interrupted too.
     let _ = writeln!(stderr(), "\ninterrupted by {fatal}: tidying up");
+    let mut asked = HashSet::new();
     lab::wait_for("the end of the command's processes", TIDY_TIMEOUT, || {
+        for pid in uninterrupted_orphans()?
+            .into_iter()
+            .filter(|pid| asked.insert(*pid))
+        {
+            let _ = kill(pid, Signal::SIGTERM);
+        }
         loop {
             match reap() {
                 Err(Errno::ECHILD) => return Ok(Some(())),
@@ -73,6 +81,24 @@ pub fn supervise(work: impl FnOnce() -> Result<ExitCode>) -> Result<ExitCode> {
     signals.thread_unblock()?;
     raise(fatal)?;
     Ok(ExitCode::FAILURE)
+}
+
+/// Adopted processes that Ctrl-C has missed, because they have their own process group: a unit test's
+/// containerd, for example. Janitors and dpkg are left out, as they have their own sessions.
+fn uninterrupted_orphans() -> Result<Vec<Pid>> {
+    let parent_line = format!("\nPPid:\t{}\n", Pid::this());
+    let is_adopted = |pid: &Pid| {
+        fs::read_to_string(format!("/proc/{pid}/status")).is_ok_and(|status| status.contains(&parent_line))
+    };
+    let was_missed = |pid: &Pid| getsid(Some(*pid)) == getsid(None) && getpgid(Some(*pid)) != getpgid(None);
+
+    let entries = fs::read_dir("/proc")?.flatten();
+    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    Ok(pids
+        .map(Pid::from_raw)
+        .filter(was_missed)
+        .filter(is_adopted)
+        .collect())
 }
 
 fn reap() -> nix::Result<WaitStatus> {

@@ -24,6 +24,8 @@ fn state_of_every_release_and_backups_of_the_last_open() -> Result<()> {
 #[test]
 fn the_demo_runs_and_its_boards_read_compose_files() -> Result<()> {
     cargo_lab("down --name t-demo")?;
+    // The demo leaves its lab up, also if this test is interrupted afterwards.
+    let janitor = lab::Janitor::start(&"t-demo".parse()?)?;
     let tried = cargo_lab("demo --name t-demo").and_then(|()| {
         let lab = Lab::open("t-demo".parse()?)?;
         let file = lab.name().dir().join("compose.yaml");
@@ -31,5 +33,7 @@ fn the_demo_runs_and_its_boards_read_compose_files() -> Result<()> {
         let deploy = ["app", "deploy", "notes", "--file", &file.to_string_lossy()];
         bramble(lab.board(1), &deploy).ok().map(drop)
     });
-    tried.and(cargo_lab("down --name t-demo"))
+    let removed = cargo_lab("down --name t-demo");
+    janitor.dismiss();
+    tried.and(removed)
 }
