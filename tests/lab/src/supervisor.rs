@@ -19,11 +19,13 @@ use nix::{
         signal::{SigSet, Signal, kill, raise},
         wait::{WaitPidFlag, WaitStatus, waitpid},
     },
-    unistd::{Pid, getpgid, getsid},
+    unistd::{Pid, getsid},
 };
 
 /// The variable with the supervisor's process ID.
 const SUPERVISOR: &str = "BRAMBLE_LAB_SUPERVISOR";
+/// The time that processes get to tidy up by themselves.
+const GRACE_SECONDS: f64 = 5.0;
 const TIDY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Runs `work` in a copy of this process, which has the lab's programs on its PATH.
@@ -60,11 +62,12 @@ pub fn supervise(work: impl FnOnce() -> Result<ExitCode>) -> Result<ExitCode> {
 
     // The reader of a pipe may have been interrupted too.
     let _ = writeln!(stderr(), "\ninterrupted by {fatal}: tidying up");
+    let since = lab::Stopwatch::now();
     let mut asked = HashSet::new();
     lab::wait_for("the end of the command's processes", TIDY_TIMEOUT, || {
         for pid in uninterrupted_orphans()?
             .into_iter()
-            .filter(|pid| asked.insert(*pid))
+            .filter(|pid| since.seconds() > GRACE_SECONDS && asked.insert(*pid))
         {
             let _ = kill(pid, Signal::SIGTERM);
         }
@@ -83,20 +86,20 @@ pub fn supervise(work: impl FnOnce() -> Result<ExitCode>) -> Result<ExitCode> {
     Ok(ExitCode::FAILURE)
 }
 
-/// Adopted processes that Ctrl-C has missed, because they have their own process group: a unit test's
-/// containerd, for example. Janitors and dpkg are left out, as they have their own sessions.
+/// Adopted processes that have outlived Ctrl-C, such as a script's background job, or a unit test's containerd
+/// in its own process group. Janitors and dpkg are left out, as they have their own sessions.
 fn uninterrupted_orphans() -> Result<Vec<Pid>> {
     let parent_line = format!("\nPPid:\t{}\n", Pid::this());
     let is_adopted = |pid: &Pid| {
         fs::read_to_string(format!("/proc/{pid}/status")).is_ok_and(|status| status.contains(&parent_line))
     };
-    let was_missed = |pid: &Pid| getsid(Some(*pid)) == getsid(None) && getpgid(Some(*pid)) != getpgid(None);
+    let shares_session = |pid: &Pid| getsid(Some(*pid)) == getsid(None);
 
     let entries = fs::read_dir("/proc")?.flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
     Ok(pids
         .map(Pid::from_raw)
-        .filter(was_missed)
+        .filter(shares_session)
         .filter(is_adopted)
         .collect())
 }
