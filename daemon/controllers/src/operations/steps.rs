@@ -3,7 +3,6 @@
 use super::receive::Staged;
 use crate::Backend;
 use async_trait::async_trait;
-use containers::Cluster as _;
 use executor::{Board, StepContext};
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
