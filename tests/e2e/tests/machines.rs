@@ -19,6 +19,16 @@ mount --bind /run/hosts /etc/hosts
 mkdir -p /run/programs /run/systemd
 printf '#!/bin/sh\necho "$*" >>/run/systemctl.log\n' >/run/programs/systemctl
 chmod +x /run/programs/systemctl
+# The lab unpacks these programs, so dpkg does not know of them.
+cat >>/var/lib/dpkg/status <<END
+Package: lab-tools
+Status: install ok installed
+Maintainer: none
+Architecture: all
+Version: 1
+Provides: containerd, runc, e2fsprogs, nftables
+Description: the lab's programs
+END
 "#;
 const SETTINGS: &str = "/etc/bramble/bramble.toml";
 
@@ -26,6 +36,7 @@ const SETTINGS: &str = "/etc/bramble/bramble.toml";
 fn a_pc_joins_by_its_package_and_gets_the_images_that_only_it_can_run() -> Result<()> {
     let lab = Lab::prepare("e2e-machines", 2)?;
     let (board, pc) = (lab.board(1), lab.board(2));
+    pc.use_own_system()?;
     let folder = tempfile::tempdir_in(lab.name().dir())?;
     let daemon = board.daemon().display().to_string();
     starts_with(board, folder.path(), &format!("setarch i686 '{daemon}' \"$@\""))?;
