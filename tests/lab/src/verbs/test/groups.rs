@@ -69,6 +69,7 @@ const KERNEL: &[Piece] = &[
         &[&BUILD],
         Vm(&["tests/vm/run disks", "tests/vm/run two-boards"]),
     ),
+    piece("vm-units", 20, &[&BUILD], Vm(&["tests/vm/run units"])),
     VM_BUILD,
     piece("vm-stories", 20, &[&VM_BUILD], Vm(&["tests/vm/run stories"])),
 ];
