@@ -15,7 +15,7 @@ services:
     command: sleep 100000
     stop_signal: SIGKILL
     mem_limit: 64m
-    mem_swappiness: 0
+    mem_swappiness: 10
 ";
 
 #[test]
