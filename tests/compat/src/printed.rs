@@ -4,7 +4,7 @@ use regex::Regex;
 use std::sync::LazyLock;
 
 /// Patterns that are replaced, in this order.
-const REPLACED: [(&str, &str); 22] = [
+const REPLACED: [(&str, &str); 23] = [
     (r"\x1b\[[0-9;]*[A-Za-z]", ""),
     (r"%2F[A-Za-z0-9%._-]*docker\.sock|/\S*docker\.sock", "SOCKET"),
     (r"/\S*/(conf|sec)\.txt", "$1.txt"),
@@ -28,6 +28,7 @@ const REPLACED: [(&str, &str); 22] = [
     (r"\b[0-9a-z]{25}\b", "ID"),
     (r"^[0-9a-z]{12}( {2,}| \*)", "ID$1"),
     (r#"("ID":"|\.)[0-9a-z]{12}("|@)"#, "${1}ID$2"),
+    (r"\bCPUs:\s+\d+", "CPUs: COUNT"),
     (r"\b(vm|board-\d)\b", "HOST"),
     (r"\b\d{1,3}(\.\d{1,3}){3}(:\d+)?", "ADDR"),
     (r"\b\d+(\.\d+)?(B|kB|MB|GB|KiB|MiB|GiB)\b", "SIZE"),
@@ -120,6 +121,7 @@ mod tests {
             ),
             ("web.2.7x190iuy8s42@vm    | hello 1", "web.2.ID@HOST | hello 1"),
             (" Node Address: 127.0.0.1", "Node Address: ADDR"),
+            (" CPUs:\t\t16", "CPUs: COUNT"),
             (" Total Memory: 23.54GiB", "Total Memory: SIZE"),
             (
                 "2026-11-23T05:15:39.228253130Z service update m351x8clmk5u2sdksp4jupy4p (name=st_web, updatestate.new=updating)",

@@ -34,6 +34,11 @@ const SETTINGS: &str = "/etc/bramble/bramble.toml";
 
 #[test]
 fn a_pc_joins_by_its_package_and_gets_the_images_that_only_it_can_run() -> Result<()> {
+    if lab::call("setarch", &["i686", "true"]).is_err() {
+        verdict::skip("this kernel has no 32-bit mode");
+        return Ok(());
+    }
+
     let lab = Lab::prepare("e2e-machines", 2)?;
     let (board, pc) = (lab.board(1), lab.board(2));
     pc.use_own_system()?;

@@ -353,7 +353,8 @@ impl Board {
         let tables = "ip -o link | cut -d: -f2 | cut -d@ -f1 | sort; ip -4 -o addr | tr -s \" \" | cut -d\" \" -f2,4 | sort; ip -6 -o addr show scope global | tr -s \" \" | cut -d\" \" -f2,4 | sort
             ip route | sed \"s/ linkdown//\" | sort; ip rule; nft list ruleset; cat /proc/sys/net/ipv4/ip_forward
             ip neigh show nud permanent | sort; bridge fdb | grep -e dst -e static | sort";
-        let files = sh(&format!("find {} | sort", self.dir.display()));
+        // The key outlasts the networks: the node removes it when the board leaves its cluster.
+        let files = sh(&format!("find {} ! -name wireguard.key", self.dir.display()));
         sorted(&(self.sh(tables) + &files))
     }
 }
