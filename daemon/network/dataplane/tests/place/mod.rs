@@ -162,6 +162,9 @@ impl Place {
         .await;
         let place = Place { dir, peer };
         let peer = place.peer().display().to_string();
+
+        // A new namespace inherits the machine's setting, which Docker and the image switch on.
+        sh("echo 0 > /proc/sys/net/ipv4/ip_forward");
         sh(&format!(
             "ip link set lo up; ip link add lan0 type veth peer name lan0 netns {peer}
              ip addr add {BOARD}/24 dev lan0; ip link set lan0 up

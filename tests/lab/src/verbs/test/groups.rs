@@ -58,7 +58,7 @@ pub const VM: Piece = piece(
     ]),
 );
 
-const VM_BUILD: Piece = piece("vm-build", 20, &[&BUILD], Vm(&["tests/vm/run build"]));
+const VM_BUILD: Piece = piece("vm-build", 34, &[&BUILD], Vm(&["tests/vm/run build"]));
 
 const KERNEL: &[Piece] = &[
     VM,
@@ -69,8 +69,8 @@ const KERNEL: &[Piece] = &[
         &[&BUILD],
         Vm(&["tests/vm/run disks", "tests/vm/run two-boards"]),
     ),
-    piece("vm-units", 20, &[&BUILD], Vm(&["tests/vm/run units"])),
     VM_BUILD,
+    piece("vm-units", 20, &[&VM_BUILD], Vm(&["tests/vm/run units"])),
     piece("vm-stories", 20, &[&VM_BUILD], Vm(&["tests/vm/run stories"])),
 ];
 
