@@ -28,7 +28,9 @@ const KINDS: [(&str, &str, &[&str]); 6] = [
             "/Spec",
             "/CreatedAt",
             "/Description/Hostname",
-            "/Description/Resources",
+            // Not the memory: older releases offer this machine's, whatever the limit of the lab's board.
+            "/Description/Resources/NanoCPUs",
+            "/Description/Resources/GenericResources",
             "/Description/Engine/Labels/shelf",
         ],
     ),
