@@ -209,12 +209,14 @@ async fn announce(
 ) {
     // An address is announced only on interfaces that are known to be near it, so each change of theirs needs a new announcement.
     let mut readdressed = 0;
+    let mut serial = Serial::default();
     loop {
         let announced = wanted.borrow_and_update().clone();
         let mut has_failed = false;
         if let Some(announced) = announced {
+            let serial = serial.of(&announced.announcement);
             if responder.board_events.is_some()
-                && let Err(error) = register(&responder.daemon.0, &announced, probe)
+                && let Err(error) = register(&responder.daemon.0, &announced, serial, probe)
             {
                 tracing::warn!(%error, "announcing this board by mDNS failed, retrying");
                 has_failed = true;
@@ -235,12 +237,39 @@ async fn announce(
     }
 }
 
+/// Numbers the changes of an announcement, so that its TXT record differs from all recent records.
+///
+/// mdns-sd does not report a record that is still in its cache. It also sends a known record without a probe, takes the echo
+/// for a conflict with the next change, and renames the service. Either way, other boards would keep an outdated role.
+#[derive(Default)]
+struct Serial {
+    last: Announcement,
+    /// Wraps early, because mdns-sd remembers every record that it has probed.
+    number: u8,
+}
+
+impl Serial {
+    fn of(&mut self, announcement: &Announcement) -> u8 {
+        if self.last != *announcement {
+            self.last = announcement.clone();
+            self.number = self.number.wrapping_add(1);
+        }
+        self.number
+    }
+}
+
 /// `probe`: false after a restart. The name is this board's already, and a flood may force the next restart before a probe ends.
-fn register(daemon: &ServiceDaemon, announced: &Announced, probe: bool) -> Result<(), mdns_sd::Error> {
+fn register(
+    daemon: &ServiceDaemon,
+    announced: &Announced,
+    serial: u8,
+    probe: bool,
+) -> Result<(), mdns_sd::Error> {
     let Announcement { board, port, .. } = &announced.announcement;
     // Not its host name, which another one on the LAN may have.
     let host = format!("{board}.local.");
-    let texts: Vec<(String, String)> = announced.announcement.texts().into_iter().collect();
+    let mut texts: Vec<(String, String)> = announced.announcement.texts().into_iter().collect();
+    texts.push(("serial".to_owned(), serial.to_string()));
     let addresses = addresses::of_board(&announced.addresses, announced.listen);
     let mut service = ServiceInfo::new(SERVICE, board, &host, &addresses[..], *port, &texts[..])?;
     service.set_requires_probe(probe);
@@ -260,3 +289,7 @@ fn read(service: &ResolvedService) -> Option<Peer> {
         since: Instant::now(),
     })
 }
+
+#[cfg(test)]
+#[path = "responder_tests.rs"]
+mod tests;
