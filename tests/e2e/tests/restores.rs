@@ -51,7 +51,12 @@ const STAGES: [&str; 7] = [
 
 #[test]
 fn an_app_is_of_one_moment_whichever_step_loses_its_power() -> Result<()> {
-    let lab = &Lab::up("restore-cuts", 3)?;
+    let lab = &Lab::prepare("restore-cuts", 3)?;
+    // With the image's rules, the folder `seen` would become a volume, and each restore would reset its notes.
+    lab.boards().iter().try_for_each(Board::use_own_system)?;
+    lab.start_all()?;
+    lab.ready()?;
+
     let board = lab.board(1);
     Postgres::install(lab)?;
     let repository = Repository::init(lab, board)?;
