@@ -58,7 +58,8 @@ pub const VM: Piece = piece(
     ]),
 );
 
-const VM_BUILD: Piece = piece("vm-build", 34, &[&BUILD], Vm(&["tests/vm/run build"]));
+const VM_KERNEL: Piece = piece("vm-kernel", 11, &[&BUILD], Vm(&["tests/vm/run build-kernel"]));
+const VM_DAEMON: Piece = piece("vm-daemon", 23, &[&BUILD], Vm(&["tests/vm/run build-daemon"]));
 
 const KERNEL: &[Piece] = &[
     VM,
@@ -69,9 +70,15 @@ const KERNEL: &[Piece] = &[
         &[&BUILD],
         Vm(&["tests/vm/run disks", "tests/vm/run two-boards"]),
     ),
-    VM_BUILD,
-    piece("vm-units", 20, &[&VM_BUILD], Vm(&["tests/vm/run units"])),
-    piece("vm-stories", 20, &[&VM_BUILD], Vm(&["tests/vm/run stories"])),
+    VM_KERNEL,
+    VM_DAEMON,
+    piece("vm-units", 20, &[&VM_KERNEL], Vm(&["tests/vm/run units"])),
+    piece(
+        "vm-stories",
+        20,
+        &[&VM_KERNEL, &VM_DAEMON],
+        Vm(&["tests/vm/run stories"]),
+    ),
 ];
 
 const FAILOVER: &[Piece] = &[
