@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use clap::Parser;
 
 mod arrows_table;
+mod ownership;
 mod supervisor;
 mod verbs;
 

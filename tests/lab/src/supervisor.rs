@@ -22,6 +22,8 @@ use nix::{
     unistd::{Pid, getsid},
 };
 
+use crate::ownership;
+
 /// The variable with the supervisor's process ID.
 const SUPERVISOR: &str = "BRAMBLE_LAB_SUPERVISOR";
 /// The time that processes get to tidy up by themselves.
@@ -50,7 +52,10 @@ pub fn supervise(work: impl FnOnce() -> Result<ExitCode>) -> Result<ExitCode> {
     signals.thread_block()?;
     let fatal = loop {
         match reap()? {
-            WaitStatus::Exited(pid, code) if pid == child => return Ok(u8::try_from(code)?.into()),
+            WaitStatus::Exited(pid, code) if pid == child => {
+                ownership::restore();
+                return Ok(u8::try_from(code)?.into());
+            }
             WaitStatus::Signaled(pid, signal, _) if pid == child => break signal,
             WaitStatus::StillAlive => match signals.wait()? {
                 Signal::SIGCHLD => {}
@@ -79,6 +84,7 @@ pub fn supervise(work: impl FnOnce() -> Result<ExitCode>) -> Result<ExitCode> {
             };
         }
     })?;
+    ownership::restore();
 
     // A shell stops its script only if the command has died of the signal.
     signals.thread_unblock()?;
