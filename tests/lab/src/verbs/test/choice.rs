@@ -44,6 +44,8 @@ impl Choice {
         for name in names {
             match group_or_piece(name) {
                 Some(found) => pieces.extend(found),
+                // No test's name has a hyphen.
+                None if name.starts_with("e2e-") => pieces.extend(value_of_only(name)?),
                 None => patterns.push(name.clone()),
             }
         }
@@ -99,7 +101,7 @@ fn group_or_piece(name: &str) -> Option<&'static [Piece]> {
 fn value_of_only(name: &str) -> Result<&'static [Piece]> {
     if STORY_ALIASES.split(' ').any(|alias| alias == name) {
         eprintln!(
-            "note: `--only {name}` runs the whole group `stories`. For fewer tests, name them: \
+            "note: `{name}` runs the whole group `stories`. For fewer tests, name them: \
              `cargo lab test git_apps::`"
         );
         return Ok(STORIES);
@@ -164,5 +166,8 @@ mod tests {
     fn an_alias_runs_its_group_and_an_unknown_name_fails() {
         assert_eq!(only("e2e-restores").unwrap(), only("stories").unwrap());
         assert!(only("e2e-restors").is_err());
+
+        let without_option = Choice::named(&[], &["e2e-restores".to_owned()]).unwrap();
+        assert!(without_option.pieces.contains(&&STORIES[0]));
     }
 }

@@ -68,6 +68,11 @@ fn calls_for(file: &str, group: &str) -> bool {
         return false;
     }
 
+    // The lab's setup and tests/vm get their packages by these scripts.
+    if ["cross/debian-archive", "cross/host-packages"].contains(&file) {
+        return true;
+    }
+
     // The code for system updates is spread over the daemon, and only an image runs all of that code.
     let is_daemon_code = file.starts_with("daemon/") && file.ends_with(".rs");
     if is_daemon_code && (file.contains("/update") || file.contains("/system")) {
@@ -109,6 +114,7 @@ mod tests {
     fn unknown_files_and_system_updates_call_for_all_groups() {
         for file in [
             "Cargo.lock",
+            "cross/host-packages",
             "daemon/new/src/lib.rs",
             "daemon/clients/cli/src/update.rs",
         ] {
