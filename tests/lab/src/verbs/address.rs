@@ -4,7 +4,6 @@ use std::net::Ipv4Addr;
 
 use anyhow::Result;
 use clap::Args;
-use lab::Lab;
 
 use super::{Which, number};
 
@@ -27,7 +26,7 @@ pub struct Address {
 
 impl Address {
     pub fn run(self) -> Result<()> {
-        let lab = Lab::open(self.which.name)?;
+        let lab = self.which.open()?;
         let board = lab.board(number(&lab, &self.board)?);
         board.set_address(&self.link, self.address)?;
         println!("{} has {}", board.name(), self.address);

@@ -2,7 +2,6 @@
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
-use lab::Lab;
 
 use super::{Which, number};
 
@@ -47,7 +46,7 @@ enum CardAction {
 
 impl Card {
     pub fn run(self) -> Result<()> {
-        let lab = Lab::open(self.which.name.clone())?;
+        let lab = self.which.open()?;
         match self.deed {
             CardAction::Swap { one, other } => {
                 lab.swap_cards(number(&lab, &one)?, number(&lab, &other)?)?;

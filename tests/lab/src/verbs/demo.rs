@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use clap::Args;
 use lab::{Janitor, Stopwatch};
 
-use super::{Which, build::Build, session, up::Up};
+use super::{Which, build::Build, session, shell_settings, up::Up};
 
 /// Install what is missing, build the daemon, start three boards, and run services on them
 #[derive(Debug, Args)]
@@ -51,12 +51,14 @@ impl Demo {
         heading(since, "a session with the docker command");
         let shown = session::show(&lab, since);
         println!("\nThe cluster is up. To use it yourself:\n");
-        println!("    export DOCKER_HOST={}", lab.board(1).docker_host());
-        println!("    {} node ls", lab::docker_command().display());
+        println!("    . {}", shell_settings::quoted(&shell_settings::path(&lab)));
+        println!("    docker node ls");
+        println!("    bramble status");
         println!("    cargo lab power-off board-2 --name {name}      # and what else `cargo lab --help` has");
         let daemon = lab::cargo::daemon_binary().display().to_string();
         if let Ok(password) = lab.board(1).sh(&[&daemon, "password"]).ok() {
-            println!("\nIts web page, in a browser on the boards' network (the password is {password}):\n");
+            println!("\nIts web page has the password {password}.");
+            println!("Start a browser of this machine on the boards' network, for example:\n");
             let page = format!("http://{}:2378", lab.board(1).address());
             println!("    ip netns exec {name}-switch chromium --no-sandbox {page}");
         }

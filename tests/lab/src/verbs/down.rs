@@ -21,11 +21,11 @@ impl Down {
             lab::setup::require_root()?;
             Janitor::during(&name, || lab::down(&name))?;
             println!(
-                "the lab {name} is gone; its logs are in {}",
+                "removed the lab `{name}`; its logs are in {}",
                 kept_logs(&name).display()
             );
         } else {
-            println!("there is no lab {name}");
+            println!("there is no lab named `{name}`");
         }
         Ok(())
     }

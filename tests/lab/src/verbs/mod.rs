@@ -25,6 +25,7 @@ mod release;
 mod session;
 mod setup;
 mod sh;
+mod shell_settings;
 mod start;
 mod stop;
 mod story;
@@ -122,6 +123,15 @@ pub struct Which {
     name: Name,
 }
 
+impl Which {
+    /// Opens the running lab, whose boards only root can reach.
+    fn open(&self) -> Result<Lab> {
+        let lab = Lab::open(self.name.clone())?;
+        lab::setup::require_root()?;
+        Ok(lab)
+    }
+}
+
 /// The choice of boards of a lab.
 #[derive(Debug, Args)]
 pub struct Boards {
@@ -145,7 +155,7 @@ impl Boards {
     }
 
     fn lab(&self) -> Result<Lab> {
-        Lab::open(self.which.name.clone())
+        self.which.open()
     }
 
     fn numbers(&self, lab: &Lab) -> Result<Vec<usize>> {

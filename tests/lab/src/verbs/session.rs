@@ -17,9 +17,11 @@ enum Step {
     Follow(usize),
     /// Waits until so many tasks of a service run, as a person would by looking again.
     Settled(&'static str, usize),
+    /// Waits until every service has all of its tasks.
+    AllSettled,
 }
 
-use Step::{Docker, Follow, Settled};
+use Step::{AllSettled, Docker, Follow, Settled};
 
 const SETTLING: Duration = Duration::from_secs(60);
 
@@ -77,13 +79,17 @@ const STEPS: &[Step] = &[
     Docker(&["service", "ps", "--filter", "desired-state=running", "myweb"]),
     Docker(&["node", "update", "--availability", "active", "board-2"]),
     Settled("everywhere", 3),
+    AllSettled,
     Docker(&["service", "ls"]),
 ];
 
 /// Runs the session on a fresh cluster.
 pub fn show(lab: &Lab, since: Stopwatch) -> Result<()> {
     let board = lab.board(1);
-    let total = STEPS.iter().filter(|step| !matches!(step, Settled(..))).count();
+    let total = STEPS
+        .iter()
+        .filter(|step| matches!(step, Docker(_) | Follow(_)))
+        .count();
     let mut number = 0;
     for step in STEPS {
         let announce = |words: &str, number: usize| {
@@ -105,6 +111,7 @@ pub fn show(lab: &Lab, since: Stopwatch) -> Result<()> {
                 stream(board, &["service", "logs", "-f", &name], Some(*lines))?;
             }
             Settled(service, tasks) => settle(board, service, *tasks)?,
+            AllSettled => settle_all(board)?,
         }
     }
     Ok(())
@@ -174,6 +181,20 @@ fn settle(board: &Board, service: &str, tasks: usize) -> Result<()> {
             .count()
             == tasks)
             .then_some(()))
+    })
+}
+
+fn settle_all(board: &Board) -> Result<()> {
+    let is_complete = |replicas: &str| {
+        let counts = replicas.split_once('/');
+        counts.is_some_and(|(running, wanted)| running == wanted)
+    };
+
+    lab::wait_for("the tasks of all services", SETTLING, || {
+        let replicas = board
+            .docker(&["service", "ls", "--format", "{{.Replicas}}"])
+            .ok()?;
+        Ok(replicas.lines().all(is_complete).then_some(()))
     })
 }
 

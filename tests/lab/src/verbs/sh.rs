@@ -4,7 +4,6 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use lab::Lab;
 
 use super::{Which, exit_code, number};
 
@@ -26,7 +25,7 @@ pub struct Sh {
 
 impl Sh {
     pub fn run(self) -> Result<ExitCode> {
-        let lab = Lab::open(self.which.name)?;
+        let lab = self.which.open()?;
         let board = lab.board(number(&lab, &self.board)?);
         let shell = std::env::var("SHELL").unwrap_or_else(|_| "/bin/sh".to_owned());
         let words: Vec<&str> = match self.command.as_slice() {

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 use lab::{Janitor, Lab, Options, Readiness, Stopwatch, cargo::daemon_binary};
 
-use super::Which;
+use super::{Which, shell_settings};
 
 /// Create a lab, start its boards, and wait until they have formed a cluster
 #[derive(Debug, Args)]
@@ -91,6 +91,8 @@ impl Up {
                 board.use_own_system()?;
             }
         }
+
+        shell_settings::write(&lab)?;
 
         lab.start_all()?;
         if !lab.by_hand() {
