@@ -58,7 +58,7 @@ pub const VM: Piece = piece(
     ]),
 );
 
-const VM_KERNEL: Piece = piece("vm-kernel", 11, &[&BUILD], Vm(&["tests/vm/run build-kernel"]));
+const VM_KERNEL: Piece = piece("vm-kernel", 18, &[&BUILD], Vm(&["tests/vm/run build-kernel"]));
 const VM_DAEMON: Piece = piece("vm-daemon", 23, &[&BUILD], Vm(&["tests/vm/run build-daemon"]));
 
 const KERNEL: &[Piece] = &[
@@ -72,7 +72,7 @@ const KERNEL: &[Piece] = &[
     ),
     VM_KERNEL,
     VM_DAEMON,
-    piece("vm-units", 20, &[&VM_KERNEL], Vm(&["tests/vm/run units"])),
+    piece("vm-units", 5, &[&VM_KERNEL], Vm(&["tests/vm/run units"])),
     piece(
         "vm-stories",
         20,
@@ -188,7 +188,7 @@ const MISC: &[Piece] = &[
         &[&BUILD],
         Shell(&["cargo lab chaos --minutes 10 --seed 7"]),
     ),
-    piece("containerd2", 20, &[&BUILD], Containerd2(ENGINE)),
+    piece("containerd2", 3, &[&BUILD], Containerd2(ENGINE)),
     piece("scripts", 2, &[&SETUP], Shell(&["hardware/test"])),
     piece("cross", 3, &[&SETUP], Shell(&["cross/test --quick"])),
     piece("fuzz", 11, &[], Shell(&[FUZZ])),
