@@ -28,194 +28,130 @@
 //! This crate must not know clocks, sockets or logs.
 #![deny(missing_docs)]
 
-pub mod access;
-pub mod alert;
-pub mod any_case;
-mod app_update;
 mod backoff;
-pub mod backup_key;
-mod backup_place;
-pub mod board;
-mod checkup;
-pub mod cluster;
-mod condition;
-pub mod config;
-pub mod container;
-mod container_id;
-mod copy_files;
-pub mod create_request;
-mod data_disk;
-mod data_name;
-mod discovery;
-mod disk;
-pub mod distribution;
-mod driver;
-pub mod dual_stack;
-pub mod duration;
-mod endpoint;
+mod backups;
+mod containers;
 pub mod errdefs;
-mod event;
-mod exclusions;
-pub mod file;
-mod floating;
-mod gone_volume;
+mod formats;
 mod groups;
-mod held_snapshots;
-pub mod hidden;
-mod history;
-pub mod host_config;
-mod host_devices;
-pub mod household;
-pub mod https;
-pub mod id;
-mod image_name;
-mod ipam;
-pub mod json;
-mod keep;
-pub mod kernel;
-mod key_rotation;
-mod lan;
-mod last_known;
-mod last_message;
-mod list_reader;
-pub mod local;
-mod local_exec;
-mod local_image;
-mod local_volume;
-pub mod log;
-mod log_driver;
-pub mod meta;
-mod mount;
-pub mod network;
-pub mod network_map;
-pub mod node;
-pub mod null;
-pub mod one_off;
-pub mod password;
-mod path;
-mod platform;
-mod port_range;
+mod images;
+mod monitoring;
+mod networking;
 mod protocol;
-mod push;
-pub mod ratio;
-mod redact;
-mod reference;
-pub mod remote;
-mod replicated_volume;
-mod resources;
-mod restart;
-pub mod route;
 #[cfg(feature = "schema")]
 mod schema;
-pub mod secret;
-pub mod service;
+mod security;
 pub mod settings;
-pub mod sign_in;
-mod size;
-mod size_baselines;
-mod sleep;
-mod snapshot;
-pub mod standalone;
-mod start_wait;
-pub mod subnet;
-pub mod takeover;
-mod task;
-pub mod trust;
-mod update;
-mod url;
-pub mod usage;
-pub mod usage_history;
-pub mod volume;
-mod volume_driver;
-mod volume_files;
-pub mod wireguard;
+mod storage;
+mod swarm;
 
-pub use access::*;
-pub use app_update::*;
 pub use backoff::Backoff;
-pub use backup_place::BackupPlace;
-pub use board::{Ailment, BoardReport, BoardSeen, BoardState, BoardSystem, BoardTasks, Unfit, WifiSettings};
-pub use checkup::*;
-pub use cluster::*;
-pub use condition::{
+pub use groups::connected_groups;
+pub use jiff::Timestamp;
+pub use protocol::{
+    Protocol, RELEASES_URL, SYSTEM_LABEL, TRIAL_LABEL, UPDATE_FAILED_LABEL, UPDATE_FAILED_VERSION_LABEL,
+    UPDATE_IMPOSSIBLE_LABEL, VERSION_LINE,
+};
+
+pub use swarm::cluster::*;
+pub use swarm::config::*;
+pub use swarm::container::*;
+pub use swarm::driver::Driver;
+pub use swarm::endpoint::*;
+pub use swarm::event::Event;
+pub use swarm::id::*;
+pub use swarm::ipam::*;
+pub use swarm::log_driver::LogDriver;
+pub use swarm::meta::*;
+pub use swarm::mount::*;
+pub use swarm::network::*;
+pub use swarm::node::*;
+pub use swarm::port_range::*;
+pub use swarm::ratio::{Ratio, failure_ratio};
+pub use swarm::resources::*;
+pub use swarm::restart::{Restart, RestartName};
+pub use swarm::secret::*;
+pub use swarm::service::*;
+pub use swarm::takeover::TakeoverStatus;
+pub use swarm::task::*;
+pub use swarm::update::*;
+pub use swarm::volume::*;
+pub use swarm::volume_driver::VolumeDriver;
+pub use swarm::{
+    cluster, config, container, id, meta, network, node, ratio, secret, service, takeover, volume,
+};
+
+pub use containers::container_id::{anonymous_volume_name, container_id, is_short_id};
+pub use containers::create_request::*;
+pub use containers::host_config::*;
+pub use containers::host_devices::*;
+pub use containers::kernel::{CAPABILITIES, ULIMITS, capability, is_namespaced, signal};
+pub use containers::last_message::LastMessage;
+pub use containers::local::*;
+pub use containers::local_exec::*;
+pub use containers::log::{LogLine, LogOptions, LogSelector};
+pub use containers::sleep::{SLEEP_LABEL, SleepPolicy};
+pub use containers::standalone::{CONTAINER_NAME_LENGTH, ContainerImage, Standalone, StandaloneChange};
+pub use containers::start_wait::StartWait;
+pub use containers::{create_request, host_config, kernel, local, log, one_off, standalone};
+
+pub use images::distribution;
+pub use images::image_name::*;
+pub use images::local_image::*;
+pub use images::push::*;
+pub use images::reference::*;
+
+pub use storage::copy_files::CopyFilesState;
+pub use storage::data_disk::*;
+pub use storage::data_name::{check_data_name, data_name, data_overlaps, snapshot_path};
+pub use storage::disk::DiskFault;
+pub use storage::exclusions::Exclusions;
+pub use storage::gone_volume::GoneVolume;
+pub use storage::local_volume::*;
+pub use storage::replicated_volume::*;
+pub use storage::volume_files::*;
+
+pub use backups::app_update::*;
+pub use backups::backup_key;
+pub use backups::backup_place::BackupPlace;
+pub use backups::held_snapshots::{HeldSnapshot, HeldSnapshots};
+pub use backups::keep::Keep;
+pub use backups::size_baselines::{SavedSize, SizeBaseline, SizeBaselines, SizedBackup};
+pub use backups::snapshot::*;
+
+pub use networking::discovery::{DiscoveryEntry, DiscoverySource};
+pub use networking::dual_stack::DualStack;
+pub use networking::floating::{FLOATING_LABEL, FloatingHolder, FloatingSetting, FloatingStatus};
+pub use networking::lan::*;
+pub use networking::subnet::{BOARD_SUBNET, NAME_SERVER, Subnet, SubnetError};
+pub use networking::wireguard::{NoWireguardKey, WireguardKey, WireguardPair};
+pub use networking::{dual_stack, household, https, network_map, remote, route, sign_in, subnet, wireguard};
+
+pub use security::access::*;
+pub use security::hidden::Hidden;
+pub use security::key_rotation::{JoinKeyUpdate, KeyStatus, NodeKeyStatus, ReplacedJoinKey};
+pub use security::redact::Redactor;
+pub use security::trust::TrustedWorkers;
+pub use security::{access, hidden, password, trust};
+
+pub use monitoring::board::{
+    Ailment, BoardReport, BoardSeen, BoardState, BoardSystem, BoardTasks, Unfit, WifiSettings,
+};
+pub use monitoring::checkup::*;
+pub use monitoring::condition::{
     Condition, ConditionKind, Remedy, RemedyAction, Severity, Subject, SubjectKind, first_names,
 };
-pub use config::*;
-pub use container::*;
-pub use container_id::{anonymous_volume_name, container_id, is_short_id};
-pub use copy_files::CopyFilesState;
-pub use create_request::*;
-pub use data_disk::*;
-pub use data_name::{check_data_name, data_name, data_overlaps, snapshot_path};
-pub use discovery::{DiscoveryEntry, DiscoverySource};
-pub use disk::DiskFault;
-pub use driver::Driver;
-pub use dual_stack::DualStack;
-pub use endpoint::*;
-pub use event::Event;
-pub use exclusions::Exclusions;
-pub use file::{FileKey, UnknownKind};
-pub use floating::{FLOATING_LABEL, FloatingHolder, FloatingSetting, FloatingStatus};
-pub use gone_volume::GoneVolume;
-pub use groups::connected_groups;
-pub use held_snapshots::{HeldSnapshot, HeldSnapshots};
-pub use hidden::Hidden;
-pub use history::*;
-pub use host_config::*;
-pub use host_devices::*;
-pub use id::*;
-pub use image_name::*;
-pub use ipam::*;
-pub use jiff::Timestamp;
-pub use keep::Keep;
-pub use kernel::{CAPABILITIES, ULIMITS, capability, is_namespaced, signal};
-pub use key_rotation::{JoinKeyUpdate, KeyStatus, NodeKeyStatus, ReplacedJoinKey};
-pub use lan::*;
-pub use last_known::{KnownApp, LastKnown};
-pub use last_message::LastMessage;
-pub use list_reader::ListReader;
-pub use local::*;
-pub use local_exec::*;
-pub use local_image::*;
-pub use local_volume::*;
-pub use log::{LogLine, LogOptions, LogSelector};
-pub use log_driver::LogDriver;
-pub use meta::*;
-pub use mount::*;
-pub use network::*;
-pub use node::*;
-pub use null::null_is_default;
-pub use path::path_parts;
-pub use port_range::*;
-pub use protocol::{
-    Protocol, RELEASES_URL, SYSTEM_LABEL, TRIAL_LABEL, UPDATE_FAILED_LABEL, UPDATE_IMPOSSIBLE_LABEL,
-    VERSION_LINE,
-};
-pub use push::*;
-pub use ratio::{Ratio, failure_ratio};
-pub use redact::Redactor;
-pub use reference::*;
-pub use replicated_volume::*;
-pub use resources::*;
-pub use restart::{Restart, RestartName};
-pub use secret::*;
-pub use service::*;
-pub use size::size_in_words;
-pub use size_baselines::{SavedSize, SizeBaseline, SizeBaselines, SizedBackup};
-pub use sleep::{SLEEP_LABEL, SleepPolicy};
-pub use snapshot::*;
-pub use standalone::{CONTAINER_NAME_LENGTH, ContainerImage, Standalone, StandaloneChange};
-pub use start_wait::StartWait;
-pub use subnet::{BOARD_SUBNET, NAME_SERVER, Subnet, SubnetError};
-pub use takeover::TakeoverStatus;
-pub use task::*;
-pub use trust::TrustedWorkers;
-pub use update::*;
-pub use url::{percent_encoded, url_without_secrets};
-pub use volume::*;
-pub use volume_driver::VolumeDriver;
-pub use volume_files::*;
-pub use wireguard::{NoWireguardKey, WireguardKey, WireguardPair};
+pub use monitoring::history::*;
+pub use monitoring::last_known::{KnownApp, LastKnown};
+pub use monitoring::{alert, board, usage, usage_history};
+
+pub use formats::file::{FileKey, UnknownKind};
+pub use formats::list_reader::ListReader;
+pub use formats::null::null_is_default;
+pub use formats::path::path_parts;
+pub use formats::size::size_in_words;
+pub use formats::url::{percent_encoded, url_without_secrets};
+pub use formats::{any_case, duration, file, json, null};
 
 /// Labels: what a user wrote beside an object, sorted by key.
 pub type Labels = std::collections::BTreeMap<String, String>;

@@ -19,6 +19,8 @@ pub const TRIAL_LABEL: &str = "bramble.trial";
 pub const UPDATE_IMPOSSIBLE_LABEL: &str = "bramble.update.impossible";
 /// The engine label that says why a board's last update failed.
 pub const UPDATE_FAILED_LABEL: &str = "bramble.update.failed";
+/// The engine label with the version whose trial has failed.
+pub const UPDATE_FAILED_VERSION_LABEL: &str = "bramble.update.failed.version";
 /// The URL of the latest release's bundle: an engine label from a board's image, and a label of the cluster that overrides it.
 pub const RELEASES_URL: &str = "bramble.releases.url";
 
@@ -37,7 +39,7 @@ impl Protocol {
     pub const V3: Self = Self(3);
     /// Release 5eaef471. Adds backup steps that outlive their connection, incomplete operations and the removal of an app: store format 11.
     pub const V4: Self = Self(4);
-    /// Relies on every node to have what version 4 added.
+    /// Adds the plan of a restore, and store format 12. Relies on every node to have what version 4 added.
     pub const V5: Self = Self(5);
     /// The version of this release.
     pub const CURRENT: Self = Self::V5;

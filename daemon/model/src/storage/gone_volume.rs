@@ -3,7 +3,7 @@
 //! Managers that go on by force, or from a backup, don't know what others have decided since. A copy that those had made may be the only good
 //! one, though the store names other boards. It is known by its last generation.
 
-use crate::replicated_volume::LOST;
+use crate::storage::replicated_volume::LOST;
 use crate::{ReplicatedVolume, VolumeId};
 use serde::{Deserialize, Serialize};
 

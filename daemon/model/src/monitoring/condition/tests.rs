@@ -18,7 +18,7 @@ fn hot() -> Condition {
 
 #[test]
 fn the_manual_explains_every_kind() {
-    let manual = include_str!("../../../docs/reference/monitoring.md");
+    let manual = include_str!("../../../../docs/reference/monitoring.md");
     for kind in ConditionKind::ALL {
         assert_eq!(json!(kind), kind.as_str());
         assert!(manual.contains(&format!("| `{}` |", kind.as_str())), "{kind:?}");

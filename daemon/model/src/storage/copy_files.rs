@@ -3,7 +3,7 @@
 //! Managers that go on by force, or from a backup, don't know what others have decided since, and may take the newest files for old ones. So a
 //! board notes the last assignment that its files belong to.
 
-use crate::gone_volume::is_lost;
+use crate::storage::gone_volume::is_lost;
 use crate::{CopyState, VolumeAssignment};
 
 /// State of the files that a board has of a copy.
@@ -47,7 +47,7 @@ impl VolumeAssignment {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replicated_volume::LOST;
+    use crate::storage::replicated_volume::LOST;
     use crate::{ReplicatedVolume, VolumePeer};
 
     fn assigned(volume: &ReplicatedVolume) -> VolumeAssignment {

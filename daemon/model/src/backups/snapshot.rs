@@ -140,6 +140,7 @@ impl ClusterMark {
 
 /// A snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Snapshot {
     /// Its ID, in 64 hexadecimal digits.

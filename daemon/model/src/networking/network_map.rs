@@ -212,7 +212,7 @@ pub struct MeshPort {
     /// The service.
     pub service: ServiceId,
     /// The number of ports after this one in a range. The [`Target`] of a range names its first port.
-    #[serde(default, skip_serializing_if = "crate::endpoint::is_single")]
+    #[serde(default, skip_serializing_if = "crate::swarm::endpoint::is_single")]
     pub following: u16,
     /// The clients that it answers by IPv6.
     #[serde(default, skip_serializing_if = "Reach::is_lan")]
