@@ -22,6 +22,7 @@ mod recovery_offer;
 mod review;
 pub mod rollout;
 mod secret_names;
+mod unfinished_import;
 mod usage;
 
 pub use app::*;
@@ -34,6 +35,7 @@ pub use operation::*;
 pub use recovery_offer::RecoveryOffer;
 pub use review::{Consequence, ConsequenceKind, Verdict};
 pub use secret_names::is_secret_name;
+pub use unfinished_import::UnfinishedImport;
 pub use usage::{BoardFigures, ClusterUsage, UsageOfApp, UsageOfBoard, UsageOfService};
 
 /// Compiles the JSON code of operations once, as [`model::json`] does for the other objects.

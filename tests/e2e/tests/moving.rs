@@ -319,6 +319,12 @@ fn an_unhealthy_app_gives_way(site: &Site) -> Result<()> {
     );
     until(&site.lab, board, "ps -q -f name=wiki_web", str::is_empty)?;
 
+    // The second attempt overwrites the volume, so no program may write there meanwhile.
+    let volume = docker(board, "volume ls --quiet --filter name=wiki")?;
+    let mount = format!("{}:/data", volume.trim());
+    let refusal = board.docker(&["create", "--volume", &mount, "alpine"]).fails()?;
+    contains(&refusal, "belongs to an unfinished import")?;
+
     site.import(&host, "wiki --board board-1 --yes").ok()?;
     same(&files, &exec(board, &task(board, "wiki_web")?, MANIFEST)?)
 }

@@ -13,6 +13,7 @@
 //! apps                                                       stopping and starting an app; its failed updates
 //! app_removal                                                the objects that go with an app
 //! git_links                                                  the repositories that apps follow
+//! imports                                                    the volumes of unfinished imports
 //! volumes                                                    replicated volumes
 //! standalone                                                 docker run, rename, network connect …
 //! access, authority                                          client certificates; the nodes' certificate authority
@@ -46,6 +47,7 @@ pub mod founding;
 pub mod git_links;
 pub mod history;
 pub mod image_names;
+mod imports;
 pub mod key_rotation;
 pub mod last_known;
 pub mod last_lines;

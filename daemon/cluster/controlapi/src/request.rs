@@ -168,7 +168,10 @@ impl Request {
         rng: &mut impl Rng,
     ) -> Result<Transaction, Error> {
         let reviewed = self.review(view, reports, now, rng);
-        reviewed.map_err(|refusal| refusal.error)?.into_agreed()
+        let reviewed = reviewed.map_err(|refusal| refusal.error)?;
+
+        crate::imports::check(view, &reviewed.transaction)?;
+        reviewed.into_agreed()
     }
 
     /// The transaction with its consequences for apps, whether or not the user has agreed to them.
@@ -285,7 +288,7 @@ impl Request {
             | Self::SetBackupPlace(..)
             | Self::AppStore(..)
             | Self::SetRegistryLogin(..)
-            | Self::Config(_, Edit::Create(_), _)
+            | Self::Config(_, Edit::Create(_) | Edit::Update(..), _)
             | Self::CreateVolume(..)
             | Self::Https(_)
             | Self::Alerts(_)

@@ -8,6 +8,7 @@ mod errors;
 mod forwarding;
 mod hardware;
 mod images;
+mod imports;
 mod made_again;
 mod malformed_bodies;
 mod mock_backend;

@@ -9,7 +9,7 @@ mod board;
 mod images;
 mod old;
 mod rebuild;
-mod record;
+pub mod record;
 #[cfg(test)]
 mod tests;
 mod transfers;
@@ -19,7 +19,6 @@ pub use board::{Room, candidates, choose_board, rooms};
 pub use images::{Image, choose_images};
 pub use old::{Container, OldProject};
 pub use rebuild::rebuild;
-pub use record::Record;
 pub use transfers::{Data, Transfer, transfers};
 
 pub(crate) use record::refusal;

@@ -1,132 +1,87 @@
-//! The record of an unfinished import, in a config. While the record exists, its volumes are incomplete copies: the import may overwrite
-//! them, and no app is deployed on them.
+//! Reads and writes the records of unfinished imports.
 
-use crate::api::{self, text};
-use crate::cluster;
+use crate::api;
 use crate::problem::Problem;
 use crate::translate::Wanted;
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 use client::ApiClient;
-use http::Method;
+use management::UnfinishedImport;
+use management::api::Call;
+use model::Config;
 use model::errdefs::Error;
-use serde::{Deserialize, Serialize};
-use serde_json::{Value as Json, json};
-use std::collections::BTreeSet;
+use serde::de::IgnoredAny;
 
-/// The config's label, with the app's name.
-const LABEL: &str = "com.bramble.import";
+/// All records, each with its config.
+async fn all(api: &ApiClient) -> Result<Vec<(Config, UnfinishedImport)>, Error> {
+    let filter = api::filter("label", UnfinishedImport::LABEL);
+    let configs: Vec<Config> = api.get(&format!("/configs?{filter}")).await?;
 
-/// An unfinished import.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub struct Record {
-    /// The app's name.
-    pub app: String,
-    /// The old host, as the user has named it.
-    pub host: String,
-    /// The project's name there.
-    pub project: String,
-    /// The board that gets the data.
-    pub board: String,
-    /// The volumes that the import creates.
-    pub volumes: BTreeSet<String>,
-    /// The names of the containers that ran before the import. A killed command may have left them stopped.
-    pub running: BTreeSet<String>,
+    let with_record =
+        |config: Config| UnfinishedImport::of_config(&config.spec).map(|record| (config, record));
+    Ok(configs.into_iter().filter_map(with_record).collect())
 }
 
-/// All records, each with its config's ID.
-async fn all(api: &ApiClient) -> Result<Vec<(String, Record)>, Error> {
-    let configs: Vec<Json> = api
-        .get(&format!("/configs?{}", api::filter("label", LABEL)))
-        .await?;
-    let parse = |config: &Json| {
-        let app = cluster::label(config, LABEL)?;
-        let bytes = BASE64_STANDARD.decode(text(&config["Spec"]["Data"])).ok()?;
-        let record: Record = serde_json::from_slice(&bytes).ok()?;
-        (record.app == app).then(|| (cluster::id(config).to_owned(), record))
-    };
-    Ok(configs.iter().filter_map(parse).collect())
+/// The record of an app.
+///
+/// # Errors
+/// The API's error.
+pub async fn find(api: &ApiClient, app: &str) -> Result<Option<UnfinishedImport>, Error> {
+    let mut records = all(api).await?.into_iter().map(|(_, record)| record);
+    Ok(records.find(|record| record.app == app))
 }
 
-impl Record {
-    /// The record of an app.
-    ///
-    /// # Errors
-    /// The API's error.
-    pub async fn find(api: &ApiClient, app: &str) -> Result<Option<Self>, Error> {
-        Ok(all(api)
-            .await?
-            .into_iter()
-            .map(|(_, record)| record)
-            .find(|record| record.app == app))
-    }
+/// Stores a record in place of the app's earlier record.
+///
+/// # Errors
+/// The API's error. The leader refuses if a program mounts one of the volumes.
+pub async fn store(api: &ApiClient, record: &UnfinishedImport) -> Result<(), Error> {
+    let mut stored = all(api).await?.into_iter();
+    if let Some((config, earlier)) = stored.find(|(_, earlier)| earlier.app == record.app) {
+        // This update changes nothing, but has the leader check the volumes while the record still exists.
+        let path = format!(
+            "/configs/{}/update?version={}",
+            config.id, config.meta.version.index
+        );
+        api.call(Call::<IgnoredAny>::new("POST", path).with(&config.spec))
+            .await?;
 
-    /// Stores the record in place of the app's earlier one.
-    ///
-    /// # Errors
-    /// The API's error.
-    pub async fn store(&self, api: &ApiClient) -> Result<(), Error> {
-        if Self::find(api, &self.app).await?.as_ref() == Some(self) {
+        if earlier == *record {
             return Ok(());
         }
-        self.remove(api).await?;
-        let data = BASE64_STANDARD.encode(json!(self).to_string());
-        let spec =
-            json!({ "Name": format!("{}.import", self.app), "Labels": { LABEL: self.app }, "Data": data });
-        api.ask(Method::POST, "/configs/create", Some(spec))
-            .await
-            .map(drop)
+        remove(api, &record.app).await?;
     }
 
-    /// Removes the app's record, if there is one.
-    ///
-    /// # Errors
-    /// The API's error.
-    pub async fn remove(&self, api: &ApiClient) -> Result<(), Error> {
-        for (id, record) in all(api).await? {
-            if record.app == self.app {
-                api::delete(api, "configs", &id).await?;
-            }
-        }
-        Ok(())
-    }
-
-    /// The two ways on, as sentences.
-    pub fn advice(&self) -> String {
-        let volumes: Vec<&str> = self.volumes.iter().map(String::as_str).collect();
-        let removal = match volumes.is_empty() {
-            true => String::new(),
-            false => format!("docker volume rm {}; ", volumes.join(" ")),
-        };
-        format!(
-            "To resume, repeat bramble app import {} {} with its options. To give up: {removal}docker config rm {}.import",
-            self.host, self.project, self.app
-        )
-    }
+    let create = Call::<IgnoredAny>::new("POST", "/configs/create");
+    api.call(create.with(&record.to_config())).await.map(drop)
 }
 
-/// The error for an app that would start on incomplete copies. `importing`: the app whose own import asks.
+/// Removes an app's record, if there is one.
+///
+/// # Errors
+/// The API's error.
+pub async fn remove(api: &ApiClient, app: &str) -> Result<(), Error> {
+    for (config, record) in all(api).await? {
+        if record.app == app {
+            api::delete(api, "configs", config.id.as_str()).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Shows in an app's plan what the leader would refuse at the commit. `importing` is the app whose own import
+/// asks.
 pub(crate) async fn refusal(
     api: &ApiClient,
     wanted: &Wanted,
     importing: Option<&str>,
 ) -> Result<Option<Problem>, Error> {
-    let records = all(api).await?;
-    let mut others = records
-        .iter()
-        .filter(|(_, record)| Some(record.app.as_str()) != importing);
-    Ok(others.find_map(|(_, record)| {
-        let mut volumes = wanted
-            .services
-            .iter()
-            .flat_map(|service| service.spec.task_template.volumes());
-        let volume = volumes.find(|volume| record.volumes.contains(*volume))?;
-        Some(Problem::error(
-            None,
-            format!(
-                "The volume {volume} belongs to an unfinished import. {}",
-                record.advice()
-            ),
-        ))
-    }))
+    let mut records = all(api).await?;
+    records.retain(|(_, record)| Some(record.app.as_str()) != importing);
+
+    let templates = wanted.services.iter().map(|service| &service.spec.task_template);
+    for volume in templates.flat_map(|template| template.volumes()) {
+        if let Some((_, record)) = records.iter().find(|(_, record)| record.volumes.contains(volume)) {
+            return Ok(Some(Problem::error(None, record.refusal(volume))));
+        }
+    }
+    Ok(None)
 }

@@ -180,7 +180,7 @@ impl Job {
         if !self.options.yes {
             signals.guard(Box::pin(self.agree())).await?;
         }
-        plan.record.store(&self.cluster).await?;
+        apps::import::record::store(&self.cluster, &plan.record).await?;
         if let Err(error) = signals.guard(Box::pin(self.copy_bulk(&mut plan))).await {
             return Err(anyhow!(
                 "{error:#}. {} was not stopped. {}",

@@ -5,9 +5,10 @@ use super::copying::source_of;
 use crate::app::report;
 use crate::terminal::{show_progress, size};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use apps::import::{self, NewApp, Record, Transfer};
+use apps::import::{self, NewApp, Transfer};
 use apps::{Problem, Severity};
 use client::Upload;
+use management::UnfinishedImport;
 use model::{FileEntry, Node, first_names};
 use std::collections::BTreeMap;
 use workflows::copy::{Reader, Source};
@@ -19,7 +20,7 @@ const BYTES_PER_ENTRY: u64 = 2048;
 pub(super) struct Plan {
     pub app: NewApp,
     pub transfers: Vec<Transfer>,
-    pub record: Record,
+    pub record: UnfinishedImport,
     /// The [`import::questions`] that the user has seen.
     pub questions: BTreeMap<String, String>,
 }
@@ -129,9 +130,9 @@ impl Job {
     }
 
     /// The record of an earlier attempt, or a new record without a board.
-    async fn record(&self) -> Result<Record> {
+    async fn record(&self) -> Result<UnfinishedImport> {
         let project = &self.old.name;
-        let mut record = match Record::find(&self.cluster, &self.name).await? {
+        let mut record = match import::record::find(&self.cluster, &self.name).await? {
             Some(other) if other.project != *project => {
                 bail!("another import has the name {}. {}", self.name, other.advice())
             }
@@ -139,10 +140,10 @@ impl Job {
                 println!("Resuming the import of {project}.");
                 earlier
             }
-            None => Record {
+            None => UnfinishedImport {
                 app: self.name.clone(),
                 project: project.clone(),
-                ..Record::default()
+                ..UnfinishedImport::default()
             },
         };
         record.host.clone_from(&self.options.host);
@@ -158,7 +159,7 @@ impl Job {
     }
 
     /// The board that the user has asked for, or that has data of the project already.
-    fn wanted_board(&self, nodes: &[Node], record: &Record) -> Result<Option<String>> {
+    fn wanted_board(&self, nodes: &[Node], record: &UnfinishedImport) -> Result<Option<String>> {
         let settled = Some(record.board.clone())
             .filter(|board| !board.is_empty())
             .or_else(|| self.old.board.clone());

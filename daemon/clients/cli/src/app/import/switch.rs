@@ -6,6 +6,7 @@ use crate::app::report;
 use crate::app::rollout::{self, Deployed};
 use crate::terminal::tell;
 use anyhow::{Result, anyhow, bail, ensure};
+use apps::import::record;
 use apps::{Check, Severity};
 use client::operations::{Watch, check_done, retry};
 use futures::StreamExt as _;
@@ -69,7 +70,7 @@ impl Job {
         let check = signals.guard(Box::pin(self.make_way(plan, begun))).await?;
         // A signal waits for these requests: an abandoned deployment could take effect after the app's removal.
         begun.deployment = true;
-        plan.record.remove(&self.cluster).await?;
+        record::remove(&self.cluster, &self.name).await?;
         let number = Box::pin(apps::apply(&self.cluster, &check)).await?;
         tell(&format!("Deployed {}. Waiting until it is healthy.", self.name));
         let deployed = Deployed { number, is_new: true };
@@ -211,7 +212,7 @@ impl Job {
         {
             tokio::time::sleep(rollout::POLL_INTERVAL).await;
         }
-        Ok(retry(|| plan.record.store(api), drop).await?)
+        Ok(retry(|| record::store(api, &plan.record), drop).await?)
     }
 
     async fn revive(&self, begun: &Begun) -> Result<()> {
