@@ -1,4 +1,4 @@
-//! The backups from which an app can continue after the loss of a board. The leader, the command and the page choose by the same rule.
+//! The backups from which an app can continue after the loss of a board. The leader's chooser starts from these offers, and the page shows them.
 
 use crate::{AppAnonymousVolume, AppStatus, AppVolume};
 use model::{BackupPlace, Timestamp, VolumeBackup, first_names};

@@ -15,6 +15,7 @@
 //! | [`peers`] | requests to other nodes: typed calls, proxying and failover |
 //! | [`backend`], `builds` | the traits that the rest of the daemon implements |
 //! | `boards` | this board and the others, for [`containers`] |
+//! | `previous_release` | what a board does in place of a leader of the previous release |
 //! | `state`, `find`, `headers`, `unconfirmed_images` | state and helpers that handlers share |
 
 pub mod backend;
@@ -23,6 +24,7 @@ mod builds;
 mod find;
 mod headers;
 pub mod peers;
+mod previous_release;
 pub mod roles;
 mod routes;
 mod state;

@@ -2,9 +2,7 @@
 //!
 //! A file passes through the client as an upload. Anything else is an operation.
 
-use crate::backup::places::{self, Found};
-use crate::backup::snapshots::Listing;
-use crate::backup::{Settings, Snapshot, choice, passed_over, snapshots};
+use crate::backup::{Settings, snapshots};
 use crate::files::Place;
 use anyhow::bail;
 use client::{ApiClient, Upload};
@@ -45,48 +43,6 @@ pub enum Begun {
     File(String),
     /// The caller has to start this operation.
     Operation(PutBack),
-}
-
-/// The snapshot with this ID's beginning, or else the volume's last.
-///
-/// # Errors
-/// If no place has it.
-pub async fn find_snapshot(
-    api_client: &ApiClient,
-    place: BackupPlace,
-    volume: &str,
-    id: Option<&str>,
-) -> anyhow::Result<Found<Snapshot>> {
-    let pick = |listing: &Listing| match id {
-        Some(id) => choice::by_id(&listing.snapshots, volume, id).map(|one| (one.clone(), None)),
-        None => last_snapshot(&listing.candidates(), volume),
-    };
-    let mut found = places::search(api_client, place, pick).await?;
-    let (backup, notice) = found.backup;
-    if id.is_none() && found.settings.place.is_first() {
-        found
-            .notices
-            .extend(Box::pin(places::newer_at_second(api_client, &backup)).await);
-    }
-    let losses = crate::backup::held::loss_notices(api_client, std::slice::from_ref(&backup)).await;
-    Ok(Found {
-        settings: found.settings,
-        backup,
-        notices: found.notices.into_iter().chain(notice).chain(losses).collect(),
-    })
-}
-
-/// The last complete snapshot, with a notice if a later one may have newer files.
-fn last_snapshot(all: &[Snapshot], volume: &str) -> anyhow::Result<(Snapshot, Option<String>)> {
-    let last = choice::last(all, volume, None)?;
-    let notice = passed_over::newer_than(last, all).pop().map(|newer| {
-        format!(
-            "A later backup, from {}, is incomplete, but may have newer files. To use it, add --snapshot {:.8}",
-            newer.time.strftime("%Y-%m-%d %H:%M UTC"),
-            newer.snapshot
-        )
-    });
-    Ok((last.clone(), notice))
 }
 
 /// Puts a file back, or plans the operation for a folder or link.
@@ -196,19 +152,6 @@ async fn upload(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_later_incomplete_backup_is_offered() {
-        let all = ["whole", "later"].map(|id| Snapshot {
-            id: id.to_owned(),
-            path: "/volumes/photos".to_owned(),
-            incomplete: id == "later",
-            ..Snapshot::default()
-        });
-        let (last, notice) = last_snapshot(&all, "photos").unwrap();
-        assert_eq!(last.id, "whole");
-        assert!(notice.unwrap().ends_with("--snapshot later"));
-    }
 
     #[test]
     fn a_copy_keeps_its_files_ending() {

@@ -1,7 +1,7 @@
-//! Questions about volumes that restores and their dialogs depend on.
+//! Questions about volumes that commands and dialogs depend on.
 
 use anyhow::{Context as _, bail};
-use client::{ApiClient, is_missing};
+use client::ApiClient;
 use management::api;
 use model::{NodeId, REPLICATED, ReplicatedVolume, Volume, VolumeCopyStatus, VolumeReport};
 use serde::Deserialize;
@@ -24,22 +24,6 @@ pub async fn replicated(api_client: &ApiClient) -> anyhow::Result<Vec<Known>> {
     Ok(model::json::from_value(
         &api_client.call(api::replicated_volumes()).await?,
     )?)
-}
-
-/// The volume, if it exists.
-///
-/// # Errors
-/// If that is unknown, so that no volume of the same name is created on another board.
-pub async fn find(api_client: &ApiClient, name: &str) -> anyhow::Result<Option<Volume>> {
-    unless_missing(api_client.get(&format!("/volumes/{name}")).await)
-}
-
-/// None only if the API reports that the object does not exist.
-fn unless_missing<T>(asked: Result<T, model::errdefs::Error>) -> anyhow::Result<Option<T>> {
-    match asked {
-        Err(error) if is_missing(&error) => Ok(None),
-        asked => Ok(Some(asked?)),
-    }
 }
 
 /// Describes the data that is lost if a replicated volume continues with a board's outdated copy.
@@ -113,18 +97,5 @@ mod tests {
         assert!(outdated_consequence(&volume, "board-3").is_err());
         volume.driver = "local".to_owned();
         assert!(outdated_consequence(&volume, "board-2").is_err());
-    }
-
-    #[test]
-    fn what_can_not_be_asked_for_is_not_taken_for_missing() {
-        let refused =
-            |status| unless_missing::<()>(Err(model::errdefs::Error::from_status(status, String::new())));
-        assert!(matches!(refused(404), Ok(None)));
-        assert!(
-            refused(503).is_err()
-                && unless_missing::<()>(Err(model::errdefs::Error::Unavailable("no answer".to_owned())))
-                    .is_err()
-        );
-        assert!(matches!(unless_missing(Ok(7)), Ok(Some(7))));
     }
 }

@@ -146,10 +146,10 @@ fn ids(snapshots: &[AppSnapshot]) -> Vec<String> {
 fn restored_by(spec: &OperationSpec) -> Vec<String> {
     match spec {
         OperationSpec::Restore(spec) => vec![spec.snapshot.clone()],
-        OperationSpec::RestoreLost(spec) => vec![spec.snapshot.clone()],
+        OperationSpec::RestoreLost(spec) => spec.all().map(|one| one.snapshot.clone()).collect(),
         OperationSpec::PutBack(spec) => vec![spec.snapshot.clone()],
         OperationSpec::RestoreApp(spec) => ids(&spec.snapshots),
-        OperationSpec::RecoverApp(spec) => spec.snapshots.clone(),
+        OperationSpec::RecoverApp(spec) => [spec.snapshots.clone(), ids(&spec.substitutes)].concat(),
         _ => Vec::new(),
     }
 }

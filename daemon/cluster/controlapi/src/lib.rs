@@ -14,6 +14,7 @@
 //! app_removal                                                the objects that go with an app
 //! git_links                                                  the repositories that apps follow
 //! imports                                                    the volumes of unfinished imports
+//! restores                                                   the input of the chooser of backups
 //! volumes                                                    replicated volumes
 //! standalone                                                 docker run, rename, network connect …
 //! access, authority                                          client certificates; the nodes' certificate authority
@@ -65,6 +66,7 @@ mod registry_logins;
 mod releases;
 pub mod remote;
 mod request;
+pub mod restores;
 pub mod review;
 mod routes;
 pub mod secrets_configs;

@@ -96,6 +96,9 @@ fn check_replicated_moves(
 
 fn check_volumes(spec: &OperationSpec) -> Result<(), Error> {
     let names = spec.volumes();
+    if matches!(spec, OperationSpec::RestoreLost(spec) if spec.others.len() >= MAX_VOLUMES) {
+        return Err(Error::invalid(format!("specify 1 to {MAX_VOLUMES} volumes")));
+    }
     let is_move = matches!(spec, OperationSpec::Move(_) | OperationSpec::MoveReplicated(_));
     if names.len() > MAX_VOLUMES || is_move && names.is_empty() {
         return Err(Error::invalid(format!("specify 1 to {MAX_VOLUMES} volumes")));

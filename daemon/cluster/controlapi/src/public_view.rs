@@ -241,6 +241,11 @@ impl PublicView {
         self.0.view.registry_login(registry)
     }
 
+    /// The input of the chooser of backups.
+    pub fn reveal_restore_input(&self) -> crate::restores::RestoreInput {
+        crate::restores::input(&self.0)
+    }
+
     /// The secret that holds the backup repository's key, with its data.
     pub fn reveal_backup_secret(&self, place: model::BackupPlace) -> Option<Secret> {
         self.0.view.backup_place(place).cloned()

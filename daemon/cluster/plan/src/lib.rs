@@ -24,7 +24,7 @@
 //! quorum         the boards that are to be managers
 //! relief         tasks and apps leave crowded boards, and go to idle boards
 //! ```
-//! Each rule writes fields of its own (`draft::writers`).
+//! Each rule writes fields of its own (`draft::writers`). [`review`] and [`restores`] decide on users' requests.
 //!
 //! Of what nodes report, the store gets a task's first RUNNING (from which updates watch it) and its final state. The rest stays in
 //! [`Reports`].
@@ -46,6 +46,7 @@ mod orchestrator;
 mod platforms;
 mod quorum;
 mod relief;
+pub mod restores;
 pub mod review;
 mod scheduler;
 mod shared_networks;

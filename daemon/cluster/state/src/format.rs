@@ -31,10 +31,12 @@ pub enum Format {
     Apps = 10,
     /// Adds incomplete operations, the removal of an app, staged and unfinished restores of apps, restores of folders, app stores, and apps that sleep.
     Claims = 11,
+    /// Adds tried releases, lost volumes that return together, and apps that continue from an earlier moment.
+    Facts = 12,
 }
 
 impl Format {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::First,
         Self::ReplicatedVolumes,
         Self::Operations,
@@ -45,6 +47,7 @@ impl Format {
         Self::Upkeep,
         Self::Apps,
         Self::Claims,
+        Self::Facts,
     ];
 
     /// The format with this version byte; none if a later release wrote the byte.
@@ -72,6 +75,7 @@ impl Format {
             | Self::Upkeep => Protocol::V2,
             Self::Apps => Protocol::V3,
             Self::Claims => Protocol::V4,
+            Self::Facts => Protocol::V5,
         };
         node.protocol() >= since && !node.description.is_on_trial()
     }
@@ -92,6 +96,13 @@ fn is_app_store(secret: &model::Secret) -> bool {
 }
 
 fn format_of_operation(operation: &Operation) -> Format {
+    // An earlier release would skip these fields, and start the app on volumes of two moments.
+    match &operation.spec {
+        OperationSpec::RestoreLost(spec) if !spec.others.is_empty() => return Format::Facts,
+        OperationSpec::RecoverApp(spec) if !spec.substitutes.is_empty() => return Format::Facts,
+        _ => {}
+    }
+
     if matches!(
         operation.spec,
         OperationSpec::RemoveApp(_) | OperationSpec::PutBack(_) | OperationSpec::Balance(_)

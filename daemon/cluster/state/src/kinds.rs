@@ -5,6 +5,7 @@ use crate::View;
 use crate::format::Format;
 use crate::stream::TableSeed;
 use imbl::OrdMap;
+use management::rollout::TriedRelease;
 use management::{App, Operation};
 use model::alert::Alerting;
 use model::https::{Certificate, HttpsSettings};
@@ -289,4 +290,5 @@ kinds! {
     Alerting(Alerting): id: String as str, alerting, all_alerting, "set of alert settings", Upkeep;
     App(App): name: String as str, app, apps, "app", Apps;
     RemoteAccess(RemoteAccess): id: String as str, remote_access, all_remote_access, "set of devices", Apps;
+    TriedRelease(TriedRelease): release: String as str, tried_release, tried_releases, "tried release", Facts;
 }

@@ -13,7 +13,7 @@ use crate::catalog::{AppIcon, CatalogEntry, CatalogPage, StoreSpec, StoreStatus}
 use crate::{
     AppStatus, BalanceProposal, BundleManifest, ClusterUsage, DeployedService, Deployment, DeploymentReview,
     GitCommit, GitSettings, ImageUpdateStatus, Operation, OperationSpec, RestoreClusterPlan,
-    RestoreClusterRequest,
+    RestoreClusterRequest, RestorePlan, RestoreWish,
 };
 use call::routes;
 use model::alert::{AlertOptions, AlertPing, AlertStatus, AlertTarget, TestResult};
@@ -191,6 +191,8 @@ routes! {
     Admin POST "/bramble/backup" set_backup_place() with (SecretSpec) -> ();
     /// Has the board perform an `Action` on a `Repository` with its `Key`. Lines of the reply report progress, and the last one the result.
     Admin POST "/bramble/board/backup" backup_work() with (Value) -> Value;
+    /// Chooses the backups for a restore, and changes nothing. To agree to the plan, start its operations.
+    Admin PUT "/bramble/restores/plan" plan_restore() with (RestoreWish) -> RestorePlan;
     /// Says what the restore of a cluster would do, and changes nothing.
     Admin POST "/bramble/board/restore-cluster/plan" plan_cluster_restore() with (RestoreClusterRequest) -> RestoreClusterPlan;
     /// Makes the board the manager of a saved cluster, and returns the operation that brings the rest back. If that cluster is running, the operation only brings back what is missing.

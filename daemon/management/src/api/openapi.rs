@@ -57,6 +57,7 @@ admin GET /bramble/board/store-copies/{revision} | Between nodes: a manager's co
 admin GET /bramble/board/usage-history | Between nodes: the usage figures that the board has recorded.
 admin GET /bramble/containers | Between nodes: the standalone containers.
 admin POST /bramble/containers/create | Between nodes: creates a standalone container.
+admin PUT /bramble/restores/choose | Between nodes: has the leader plan a restore.
 admin POST /bramble/containers/discard | Between nodes: removes the containers of abandoned attempts.
 admin GET /bramble/images/{name} | Between nodes: the image that the board has under a name.";
 

@@ -58,6 +58,9 @@ pub struct RecoverApp {
     /// As in [`crate::RestoreApp`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub passed_over: Vec<model::AppSnapshot>,
+    /// Snapshots of one moment that stand in for those backups, if one of those is damaged or missing.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub substitutes: Vec<model::AppSnapshot>,
 }
 
 /// The removal of an app, a stack or a project of `docker compose`.

@@ -22,6 +22,16 @@ pub struct RestoreLost {
     /// As in [`crate::RestoreApp`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub passed_over: Vec<AppSnapshot>,
+    /// The other lost volumes of its app. All volumes take their names in one commit, or none does.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub others: Vec<RestoreLost>,
+}
+
+impl RestoreLost {
+    /// This volume's restore, and those of the other volumes.
+    pub fn all(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(&self.others)
+    }
 }
 
 /// The restore of a volume.

@@ -9,7 +9,7 @@
 
 mod releases;
 
-pub use releases::{ReleasePolicy, is_newer, newer_release};
+pub use releases::{ReleasePolicy, TriedRelease, is_newer, newer_release};
 
 use crate::RolloutProgress as Progress;
 use model::{

@@ -2,9 +2,26 @@
 
 use crate::ReleaseCheck;
 use model::settings::{RELEASES, RELEASES_URL, RELEASES_WINDOW};
-use model::{AppUpdateMode, ClusterSpec, Node, NodeRole, SYSTEM_LABEL};
+use model::{AppUpdateMode, ClusterSpec, Meta, Node, NodeRole, SYSTEM_LABEL};
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 
 const DEFAULT_WINDOW: &str = "03:00-05:00";
+
+/// A release whose installation has begun. If boards still have an older system afterwards, the release has
+/// failed, or the owner has cancelled or reverted it. The cluster never installs it by itself again.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct TriedRelease {
+    /// The release's version.
+    pub release: String,
+    /// Version and times of this object.
+    #[serde(flatten)]
+    pub meta: Meta,
+    /// The error of the last attempt, if the cluster began that attempt by itself.
+    pub failure: Option<String>,
+}
 
 /// What a cluster does about new releases.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,6 +9,7 @@ use crate::backend::{RegistryAuth, Stream};
 use crate::routes::diagnostics::BOARD_HISTORY;
 use crate::routes::images::{ListedImage, PrunedImages};
 use crate::routes::operations::STEPS;
+use crate::routes::restores::CHOOSE_BACKUPS;
 use crate::routes::usage_history::BOARD_USAGE_HISTORY;
 use crate::routes::volumes::REPLICATED_VOLUMES;
 use axum::http::Method;
@@ -120,6 +121,31 @@ pub fn operations() -> Call<Vec<Operation>> {
 pub fn backup_place(place: model::BackupPlace) -> Call<model::Secret> {
     let call = api::backup_place((!place.is_first()).then_some("second"));
     Call::new(Method::GET, &call.uri).json()
+}
+
+/// The plan for a restore.
+pub fn plan_restore(wish: &management::RestoreWish) -> Call<management::RestorePlan> {
+    Call::new(Method::PUT, CHOOSE_BACKUPS).body(wish).json()
+}
+
+/// The cluster's own object.
+pub fn cluster() -> Call<Cluster> {
+    Call::new(Method::GET, "/swarm").json()
+}
+
+/// All apps.
+pub fn apps() -> Call<Vec<management::AppStatus>> {
+    Call::list_of(api::apps(None), MAX_LIST)
+}
+
+/// All services, but those of standalone containers.
+pub fn services() -> Call<Vec<model::Service>> {
+    Call::new(Method::GET, "/services").list(MAX_LIST)
+}
+
+/// The tasks of those services.
+pub fn tasks() -> Call<Vec<model::Task>> {
+    Call::new(Method::GET, "/tasks").list(MAX_LIST)
 }
 
 /// The local volumes and folders of all nodes.

@@ -16,6 +16,7 @@ pub(crate) mod operations;
 mod plugins;
 mod portainer_agent;
 mod registry;
+pub(crate) mod restores;
 pub(crate) mod swarm;
 mod system;
 mod takeover;
@@ -76,6 +77,7 @@ pub(crate) fn routes(state: ApiState) -> Router {
         .merge(container::routes(&state))
         .merge(volumes::routes(&state))
         .merge(operations::routes_of_leader(&state))
+        .merge(restores::routes(&state))
         .merge(floating::routes(&state))
         .merge(takeover::routes())
         .merge(board(&state))

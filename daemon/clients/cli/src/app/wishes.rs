@@ -8,9 +8,9 @@ use crate::terminal::show_progress;
 use anyhow::Context as _;
 use clap::Subcommand;
 use client::ApiClient;
-use management::{AppStatus, MoveApp, OperationSpec, ProtectApp, RecoverApp, RecoveryOffer};
-use model::{Node, NodeId};
-use workflows::backup::passed_over;
+use management::{AppStatus, ContinueWish, MoveApp, OperationSpec, ProtectApp, RestoreSubject, RestoreWish};
+use model::{BackupPlace, Node, NodeId};
+use workflows::backup::plan_restore;
 
 /// The subcommands.
 #[derive(Subcommand)]
@@ -200,45 +200,41 @@ async fn recover(
     from_second: bool,
     is_confirmed: bool,
 ) -> anyhow::Result<()> {
-    let (status, to) = (status(api, app).await?, board_id(api, board).await?);
-    let offers = status.recovery_offers();
-    let offer = offers
-        .iter()
-        .find(|offer| !from_second || !offer.place.is_first() || offer.backups.is_empty());
-    anyhow::ensure!(
-        offer.is_some() || offers.is_empty(),
-        "the second place is away, or lacks a backup of {app}: omit --second"
-    );
-    // Without an offer, the leader says what is missing.
-    let mut spec = RecoverApp {
-        app: app.to_owned(),
-        to,
-        snapshots: offer.map(RecoveryOffer::snapshots).unwrap_or_default(),
-        passed_over: Vec::new(),
+    let status = status(api, app).await?;
+    let wish = RestoreWish {
+        subject: RestoreSubject::Continue(ContinueWish {
+            app: app.to_owned(),
+            to: board_id(api, board).await?,
+            snapshots: None,
+        }),
+        snapshot: None,
+        place: if from_second {
+            BackupPlace::Second
+        } else {
+            BackupPlace::First
+        },
     };
-    let newer = Box::pin(passed_over::by_recovery(api, &spec)).await;
-    spec.passed_over = match newer {
-        Err(error) if offers.len() > 1 && !from_second => anyhow::bail!(
-            "{error:#}. The second place has backups too: bramble app continue {app} {board} --second"
-        ),
-        newer => newer?,
-    };
-    let loss_of = |offer: &RecoveryOffer| {
-        status.recovery_loss(offer, &|time| time.strftime("%Y-%m-%d %H:%M UTC").to_string())
-    };
-    if let Some(offer) = offer.filter(|offer| !loss_of(offer).is_empty()) {
-        let mut lines = vec![format!("The backups are from the {}.", offer.place.title())];
-        lines.extend(loss_of(offer));
-        lines.extend(passed_over::notices(&spec.passed_over));
-        let (loss, boards) = (lines.join("\n"), status.lost_boards.join(" and "));
-        match is_confirmed {
-            true => println!("{loss}"),
-            false => confirm(&format!(
+    let plan = plan_restore(api, &wish).await?;
+
+    if !plan.notices.is_empty() {
+        let place = plan.place.title();
+        let loss = format!(
+            "The backups are from the {place}.\n{}",
+            plan.sentences().join("\n")
+        );
+        if is_confirmed {
+            println!("{loss}");
+        } else {
+            let boards = status.lost_boards.join(" and ");
+            confirm(&format!(
                 "{loss}\nIf {boards} can be repaired, wait for that instead. Continue?"
-            ))?,
+            ))?;
         }
     }
-    run_operation(api, &OperationSpec::RecoverApp(spec)).await?;
+
+    for operation in &plan.operations {
+        run_operation(api, operation).await?;
+    }
     match status.app.spec.is_stopped {
         true => Ok(()),
         false => wait_until_running(api, app).await,

@@ -6,11 +6,12 @@ use crate::terminal::size;
 use anyhow::{bail, ensure};
 use clap::Args;
 use client::ApiClient;
+use management::BackupListing;
 use management::api;
 use model::Snapshot;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use workflows::backup::snapshots::{Listing, remove};
+use workflows::backup::snapshots::remove;
 use workflows::backup::{Settings, held};
 
 #[derive(Args)]
@@ -27,7 +28,7 @@ pub(super) struct Forget {
 }
 
 /// The volumes and images that this cluster has saved and no longer has. A volume on a lost board still counts as there.
-pub(super) async fn gone(api_client: &ApiClient, listing: &Listing) -> anyhow::Result<Vec<String>> {
+pub(super) async fn gone(api_client: &ApiClient, listing: &BackupListing) -> anyhow::Result<Vec<String>> {
     let own = listing.snapshots.iter().filter(|one| listing.is_own(one));
     let mut names: BTreeSet<&str> = own.filter_map(|one| one.volume().or(one.image())).collect();
     let (known, listed): (Value, Value) = (

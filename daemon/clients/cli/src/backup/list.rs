@@ -4,10 +4,10 @@ use super::{forget, schedule, snapshots};
 use crate::terminal::size;
 use crate::{Output, print_json};
 use client::ApiClient;
+use management::BackupListing;
 use model::settings::backup::HELD;
 use model::{BackupPlace, ConditionKind, HeldSnapshots, Snapshot, SnapshotTag, first_names, is_being_filled};
 use workflows::backup::Settings;
-use workflows::backup::snapshots::Listing;
 use workflows::volume::Known;
 
 pub(super) async fn list(api_client: &ApiClient, place: BackupPlace, output: Output) -> anyhow::Result<()> {
@@ -93,7 +93,7 @@ pub(super) async fn list(api_client: &ApiClient, place: BackupPlace, output: Out
 }
 
 /// The remarks at the end of a snapshot's line.
-fn marks(listing: &Listing, held: &HeldSnapshots, one: &Snapshot) -> String {
+fn marks(listing: &BackupListing, held: &HeldSnapshots, one: &Snapshot) -> String {
     let version = one.tag(SnapshotTag::App).zip(one.tag(SnapshotTag::Version));
     let version = version.map(|(app, number)| format!("{app}, version {number}"));
     let marks = [

@@ -6,7 +6,6 @@ mod forget;
 mod init;
 mod key;
 mod list;
-mod lost;
 mod prune;
 mod release;
 mod restore;
@@ -23,10 +22,10 @@ use crate::{Output, Socket, print_json};
 use access::S3Options;
 use clap::{Args, Subcommand};
 use client::ApiClient;
+use management::BackupListing;
 use management::{OperationSpec, Rehearse};
 use model::{BackupPlace, Keep};
 use serde_json::json;
-use workflows::backup::snapshots::Listing;
 use workflows::backup::{Settings, sheet};
 
 pub(crate) const EXAMPLES: &str = "\
@@ -256,7 +255,7 @@ async fn print_sheet(api_client: &ApiClient, output: Output) -> anyhow::Result<(
 }
 
 /// Lists a repository. Warns of unreadable snapshots.
-async fn snapshots(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<Listing> {
+async fn snapshots(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<BackupListing> {
     let listing = workflows::backup::snapshots::list(api_client, settings).await?;
     for id in &listing.unreadable {
         eprintln!("skipping unreadable snapshots/{id}: bramble backup check removes it if it is damaged");

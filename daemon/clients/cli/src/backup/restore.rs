@@ -8,7 +8,7 @@ use anyhow::{Context as _, anyhow};
 use clap::Args;
 use client::ApiClient;
 use management::api;
-use management::{OperationSpec, OperationState};
+use management::{LostWish, OperationState, RestoreSubject, RestoreWish, VolumeWish};
 use model::BackupPlace;
 use serde_json::Value;
 use std::fs::File;
@@ -16,8 +16,8 @@ use std::io::ErrorKind;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use tokio::signal::unix::{SignalKind, signal};
-use workflows::backup::restore::{Wanted, find, locate};
 use workflows::backup::snapshots::read_request;
+use workflows::backup::{Settings, plan_restore};
 
 /// Options of `bramble restore` for backups.
 #[derive(Args)]
@@ -41,8 +41,8 @@ pub struct Restore {
     /// Repository from which to restore the whole cluster, as given to bramble backup init.
     #[arg(long, value_name = "PLACE", group = "from-backup")]
     cluster: Option<String>,
-    /// Volume to skip, for example because no board has room for it. Can be repeated.
-    #[arg(long, value_name = "VOLUME", requires = "cluster")]
+    /// Volume that --cluster or --lost skips, for example because no board has room for it. Can be repeated.
+    #[arg(long, value_name = "VOLUME", requires = "from-backup", conflicts_with_all = ["volume", "app", "before_update"])]
     without: Vec<String>,
     /// Also replace the apps and settings of a cluster that was restored before.
     #[arg(long, requires = "cluster")]
@@ -100,15 +100,10 @@ impl Restore {
         &self.socket
     }
 
-    fn wanted(&self) -> Wanted<'_> {
-        Wanted {
-            volume: self.volume.as_deref().unwrap_or_default(),
-            snapshot: self.snapshot.as_deref(),
-            new_name: self.new_name.as_deref(),
-            replace: self.replace,
-            partial: self.partial,
-            board: self.board.as_deref(),
-            is_for_file: self.file.is_some(),
+    fn wish(&self, subject: RestoreSubject) -> RestoreWish {
+        RestoreWish {
+            subject,
+            snapshot: self.snapshot.clone(),
             place: if self.second {
                 BackupPlace::Second
             } else {
@@ -128,52 +123,90 @@ pub fn restore(arguments: &Restore) -> anyhow::Result<()> {
 
 async fn run(arguments: &Restore) -> anyhow::Result<()> {
     let api_client = arguments.socket.client()?;
-    let wanted = arguments.wanted();
     if let Some(app) = &arguments.before_update {
         return Box::pin(crate::app::restore_before_update(&api_client, app, arguments.yes)).await;
     }
     if arguments.lost {
-        return Box::pin(restore_lost::run(&api_client, wanted.place, arguments.yes)).await;
+        let wish = arguments.wish(RestoreSubject::Lost(LostWish {
+            volume: None,
+            without: arguments.without.clone(),
+        }));
+        return Box::pin(restore_lost::run(&api_client, &wish, arguments.yes)).await;
     }
     if let Some(app) = &arguments.app {
-        return Box::pin(restore_app::run(
-            &api_client,
-            app,
-            (wanted.snapshot, wanted.place),
-            arguments.yes,
-        ))
-        .await;
+        let wish = arguments.wish(RestoreSubject::App(app.clone()));
+        return Box::pin(restore_app::run(&api_client, app, &wish, arguments.yes)).await;
     }
     if let Some(place) = &arguments.cluster {
         return Box::pin(restore_cluster::run(
             &api_client,
             (place, &arguments.s3),
-            wanted.snapshot,
+            arguments.snapshot.as_deref(),
             &arguments.without,
             arguments.start_over,
         ))
         .await;
     }
-    let (source, name) = (wanted.volume, wanted.name());
-    let found = Box::pin(find(&api_client, &wanted)).await?;
-    found.notices.iter().for_each(|notice| eprintln!("{notice}"));
-    let snapshot = &found.backup.snapshot;
-    if let Some(file) = &arguments.file {
-        let request = read_request(&found.settings, "file", (&snapshot.id, source), file);
-        return write_file(&api_client, &request, arguments.output.as_deref()).await;
+
+    let volume = arguments.volume.as_deref().unwrap_or_default();
+    match &arguments.file {
+        Some(file) => Box::pin(read_file(&api_client, arguments, volume, file)).await,
+        None => Box::pin(restore_volume(&api_client, arguments, volume)).await,
     }
-    let (spec, node) = Box::pin(locate(&api_client, &wanted, &found)).await?;
-    let restored = match carry_out(&api_client, &OperationSpec::Restore(spec)).await {
+}
+
+async fn restore_volume(api_client: &ApiClient, arguments: &Restore, volume: &str) -> anyhow::Result<()> {
+    let wanted = VolumeWish {
+        volume: volume.to_owned(),
+        new_name: arguments.new_name.clone(),
+        replace: arguments.replace,
+        partial: arguments.partial,
+        board: arguments.board.clone(),
+        fallback_board: None,
+    };
+    let name = wanted.name().to_owned();
+
+    let plan = plan_restore(api_client, &arguments.wish(RestoreSubject::Volume(wanted))).await?;
+    let first = plan.operations.first().zip(plan.snapshots.first());
+    let (operation, snapshot) = first.context("the leader's plan has no restore")?;
+    for notice in &plan.notices {
+        eprintln!("{}", notice.text);
+    }
+
+    let restored = match carry_out(api_client, operation).await {
         Err(error) if ending(&error) != OperationState::Incomplete => return Err(error),
         ended => ended.map(drop),
     };
     println!(
         "{name} is on {}, as it was at {} on {}",
-        node.description.hostname, snapshot.time, snapshot.host
+        plan.board.as_deref().unwrap_or_default(),
+        snapshot.time,
+        snapshot.host
     );
     restored.with_context(|| {
         format!("{name} lacks the files listed above (see bramble backup ls for other backups)")
     })
+}
+
+async fn read_file(
+    api_client: &ApiClient,
+    arguments: &Restore,
+    volume: &str,
+    file: &str,
+) -> anyhow::Result<()> {
+    let wish = arguments.wish(RestoreSubject::Files(volume.to_owned()));
+    let plan = plan_restore(api_client, &wish).await?;
+    let snapshot = plan
+        .snapshots
+        .first()
+        .context("the leader's plan has no backup")?;
+    for notice in &plan.notices {
+        eprintln!("{}", notice.text);
+    }
+
+    let settings = Settings::of(api_client, plan.place).await?;
+    let request = read_request(&settings, "file", (&snapshot.id, volume), file);
+    write_file(api_client, &request, arguments.output.as_deref()).await
 }
 
 async fn write_file(api_client: &ApiClient, request: &Value, output: Option<&Path>) -> anyhow::Result<()> {

@@ -2,33 +2,36 @@
 
 use crate::operation::carry_out;
 use crate::question::confirm;
+use anyhow::Context as _;
 use client::ApiClient;
-use management::OperationSpec;
-use model::{BackupPlace, SnapshotTag};
-use workflows::backup::restore_app::{Planned, plan};
+use management::RestoreWish;
+use model::SnapshotTag;
+use workflows::backup::plan_restore;
 
 pub(super) async fn run(
     api_client: &ApiClient,
     app: &str,
-    (snapshot, place): (Option<&str>, BackupPlace),
+    wish: &RestoreWish,
     is_confirmed: bool,
 ) -> anyhow::Result<()> {
-    let Planned {
-        spec, saved, notices, ..
-    } = Box::pin(plan(api_client, app, snapshot, place)).await?;
-    let time = saved.timestamp().strftime("%Y-%m-%d %H:%M:%S UTC");
+    let plan = plan_restore(api_client, wish).await?;
+    let first = plan.operations.first().zip(plan.snapshots.first());
+    let (operation, saved) = first.context("the leader's plan has no restore")?;
+
     println!(
-        "{app} loses all changes since {time} in {}. It stops once the files are fetched.",
-        spec.volumes.join(", ")
+        "{app} loses all changes since {} in {}. It stops once the files are fetched.",
+        saved.timestamp().strftime("%Y-%m-%d %H:%M:%S UTC"),
+        operation.volumes().join(", ")
     );
     if let Some(version) = saved.tag(SnapshotTag::Version) {
         println!("Its version {version} wrote these files. If it has an older image now, update it first.");
     }
-    notices.iter().for_each(|notice| println!("{notice}"));
+    for notice in &plan.notices {
+        println!("{}", notice.text);
+    }
+
     if !is_confirmed {
         confirm("Restore this backup?")?;
     }
-    carry_out(api_client, &OperationSpec::RestoreApp(spec))
-        .await
-        .map(drop)
+    carry_out(api_client, operation).await.map(drop)
 }

@@ -2,11 +2,12 @@
 
 use super::{Remote, is_taken};
 use crate::operation::carry_out;
-use anyhow::anyhow;
+use anyhow::{Context as _, anyhow};
 use clap::Args;
-use management::OperationSpec;
+use management::{OperationSpec, RestoreSubject, RestoreWish};
 use model::BackupPlace;
-use workflows::put_back::{Begun, IfPresent, Wanted, begin, find_snapshot};
+use workflows::backup::plan_restore;
+use workflows::put_back::{Begun, IfPresent, Wanted, begin};
 
 /// The backup, and what happens to today's files.
 #[derive(Args)]
@@ -27,22 +28,27 @@ pub struct Options {
 
 pub(super) async fn run(remote: &Remote<'_>, path: &str, options: Options) -> anyhow::Result<()> {
     let (api_client, volume) = (remote.api_client, &remote.place);
-    let first = if options.second {
-        BackupPlace::Second
-    } else {
-        BackupPlace::First
+    let wish = RestoreWish {
+        subject: RestoreSubject::Files(volume.volume.clone()),
+        snapshot: options.snapshot,
+        place: if options.second {
+            BackupPlace::Second
+        } else {
+            BackupPlace::First
+        },
     };
-    let found = Box::pin(find_snapshot(
-        api_client,
-        first,
-        &volume.volume,
-        options.snapshot.as_deref(),
-    ))
-    .await?;
-    found.notices.iter().for_each(|notice| eprintln!("{notice}"));
-    let (place, snapshot) = (found.settings.place, found.backup);
+
+    let plan = plan_restore(api_client, &wish).await?;
+    let snapshot = plan
+        .snapshots
+        .first()
+        .context("the leader's plan has no backup")?;
+    for notice in &plan.notices {
+        eprintln!("{}", notice.text);
+    }
+
     let wanted = Wanted {
-        place,
+        place: plan.place,
         snapshot: &snapshot.id,
         path,
         if_present: match (options.replace, options.beside) {

@@ -1,13 +1,15 @@
 //! Actions on a whole app.
 
-use super::{Context, operation, storage};
+use super::{Context, backups, operation, storage};
 use crate::form::{Fields, Reply};
 use crate::html::whole_app::passed_over_question;
 use crate::refusal::{Refusal, mistake, of_workflow};
-use management::{Balance, MoveApp, OperationSpec, ProtectApp, RecoverApp, api};
+use management::{
+    Balance, ContinueWish, MoveApp, OperationSpec, ProtectApp, RestoreNoticeKind, RestoreSubject, api,
+};
 use model::errdefs::Error;
 use model::{AccessRole, Service};
-use workflows::backup::passed_over;
+use workflows::backup::plan_restore;
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;
@@ -27,20 +29,9 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         }
         "save-settings" => return Box::pin(super::app_settings::save(context, form)).await,
         "check-updates" => return Ok(Box::pin(check_updates(context, name)).await?),
+        "continue" | "continue-anyway" => return Box::pin(continue_elsewhere(context, form, name)).await,
         _ => {
-            let mut spec = operation_of(form)?;
-            if let OperationSpec::RecoverApp(spec) = &mut spec {
-                context.require(AccessRole::Admin)?;
-                let newer = Box::pin(passed_over::by_recovery(&api, spec)).await;
-                spec.passed_over = newer.map_err(of_workflow)?;
-                if !spec.passed_over.is_empty() && form.act() == "continue" {
-                    return Ok(Reply::Shown(passed_over_question(
-                        &context.page.observer.names(),
-                        &spec.passed_over,
-                    )));
-                }
-            }
-            let started = operation::start(context, spec).await;
+            let started = operation::start(context, operation_of(form)?).await;
             return started.map_err(|error| mistake(error, form.is_set("to").then_some("to")));
         }
     };
@@ -48,6 +39,28 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     let status = status.ok_or_else(|| Error::NotFound(format!("There is no app {name}.")))?;
     apps::set_running(&api, &status, is_running).await?;
     Ok(format!("{name} is {}.", if is_running { "starting" } else { "stopping" }).into())
+}
+
+/// Continues an app from the backups that the form has shown, and asks if the leader takes other backups.
+async fn continue_elsewhere(context: &Context, form: &Fields, app: &str) -> Result<Reply, Refusal> {
+    context.require(AccessRole::Admin)?;
+    let seen = form.text("snapshots").split_whitespace();
+    let subject = RestoreSubject::Continue(ContinueWish {
+        app: app.to_owned(),
+        to: form.required("to")?.into(),
+        snapshots: Some(seen.map(str::to_owned).collect()),
+    });
+    let plan = plan_restore(&context.engine, &subject.into()).await;
+    let plan = plan.map_err(of_workflow)?;
+
+    let is_surprising = plan.has(RestoreNoticeKind::PassedOver) || plan.has(RestoreNoticeKind::Defect);
+    if is_surprising && form.act() == "continue" {
+        let names = context.page.observer.names();
+        return Ok(Reply::Shown(passed_over_question(&names, &plan.sentences())));
+    }
+
+    let started = backups::carry_out(context, plan).await;
+    started.map_err(|error| mistake(error, Some("to")))
 }
 
 /// Makes the proposed moves. Their fields are named `move:NUMBER:APP`, and so are sorted in order.
@@ -111,16 +124,6 @@ fn operation_of(form: &Fields) -> Result<OperationSpec, Refusal> {
                 sizes: sizes.collect(),
             })
         }
-        "continue" | "continue-anyway" => OperationSpec::RecoverApp(RecoverApp {
-            app,
-            to: form.required("to")?.into(),
-            snapshots: form
-                .text("snapshots")
-                .split_whitespace()
-                .map(str::to_owned)
-                .collect(),
-            passed_over: Vec::new(),
-        }),
         _ => return Err(form.unknown().into()),
     })
 }

@@ -7,13 +7,15 @@ use crate::place::link;
 use crate::refusal::{Refusal, at, by_phrase, mistake, of_workflow};
 use client::ApiClient;
 use management::api;
-use management::{Backup, OperationSpec, Rehearse};
+use management::{
+    Backup, LostWish, OperationSpec, Rehearse, RestoreNoticeKind, RestorePlan, RestoreSubject, RestoreWish,
+    VolumeWish,
+};
 use model::errdefs::Error;
 use model::{BackupPlace, Keep};
 use serde_json::{Value, json};
 use workflows::backup::disaster_recovery::{self, Choice};
-use workflows::backup::restore::{self, Wanted};
-use workflows::backup::{Settings, key, repository, restore_app, schedule, snapshots};
+use workflows::backup::{Settings, key, plan_restore, repository, schedule, snapshots};
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(model::AccessRole::Admin)?;
@@ -60,42 +62,86 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         "run" => return Box::pin(back_up(context, client, form)).await,
         "check" => OperationSpec::CheckBackups,
         "restore-app" | "restore-app-after-loss" | "restore-app-in-part" => {
-            let (place, id) = super::files::chosen_snapshot(form.required("snapshot")?);
-            let planned = restore_app::plan(client, form.required("app")?, Some(id), place);
-            let planned = Box::pin(planned).await.map_err(of_workflow)?;
-            if planned.is_partial && form.act() == "restore-app" {
-                return Ok(Reply::Shown(html::app_data::question(
-                    &context.page.observer.names(),
-                    &planned.notices,
-                )));
-            }
-            if planned.is_after_loss && form.act() == "restore-app" {
-                return Ok(Reply::Shown(html::app_data::loss_question(
-                    &context.page.observer.names(),
-                    &planned.notices,
-                )));
-            }
-            OperationSpec::RestoreApp(planned.spec)
+            return Box::pin(restore_app(context, form)).await;
         }
-        "repeat-restore" => Box::pin(repeated_restore(client, form.required("app")?)).await?,
-        "restore-lost" => {
-            let planned = restore::plan_lost(client, form.required("volume")?, form.required("snapshot")?);
-            OperationSpec::RestoreLost(Box::pin(planned).await.map_err(of_workflow)?)
-        }
-        "restore" | "replace" => return Box::pin(restore(context, client, form)).await,
+        "repeat-restore" => return Box::pin(repeat_restore(context, form.required("app")?)).await,
+        "restore-lost" | "restore-lost-in-part" => return Box::pin(restore_lost(context, form)).await,
+        "restore" | "replace" => return Box::pin(restore_volume(context, form)).await,
         _ => return Err(form.unknown().into()),
     };
     Ok(operation::start(context, spec).await?)
 }
 
-async fn repeated_restore(client: &ApiClient, app: &str) -> Result<OperationSpec, Refusal> {
+/// The leader's plan to restore the subject from the form's snapshot.
+async fn plan_of_form(
+    context: &Context,
+    form: &Fields,
+    subject: RestoreSubject,
+) -> Result<RestorePlan, Refusal> {
+    let (place, id) = super::files::chosen_snapshot(form.required("snapshot")?);
+    let wish = RestoreWish {
+        subject,
+        snapshot: Some(id.to_owned()),
+        place,
+    };
+    Ok(plan_restore(&context.engine, &wish).await.map_err(of_workflow)?)
+}
+
+/// Starts the operations of a plan, and shows the last.
+pub(super) async fn carry_out(context: &Context, plan: RestorePlan) -> Result<Reply, Error> {
+    let mut reply = Reply::from("There is nothing to restore.");
+    for spec in plan.operations {
+        reply = operation::start(context, spec).await?;
+    }
+    Ok(reply)
+}
+
+async fn restore_app(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    let subject = RestoreSubject::App(form.required("app")?.to_owned());
+    let plan = plan_of_form(context, form, subject).await?;
+
+    if form.act() == "restore-app" {
+        let names = context.page.observer.names();
+        if plan.is_partial {
+            let question = html::app_data::question(&names, &plan.sentences(), "restore-app-in-part");
+            return Ok(Reply::Shown(question));
+        }
+        if plan.has(RestoreNoticeKind::AfterLoss) {
+            return Ok(Reply::Shown(html::app_data::loss_question(
+                &names,
+                &plan.sentences(),
+            )));
+        }
+    }
+    Ok(carry_out(context, plan).await?)
+}
+
+async fn repeat_restore(context: &Context, app: &str) -> Result<Reply, Refusal> {
     // The button of a stale page must not discard the data of an app that runs again.
-    let status = apps::status(client, app).await?;
+    let status = apps::status(&context.engine, app).await?;
     if status.is_none_or(|status| status.app.unfinished_restore.is_none()) {
         return Err(Error::Conflict(format!("{app} has no unfinished restore.")).into());
     }
-    let planned = Box::pin(restore_app::plan(client, app, None, BackupPlace::First)).await;
-    Ok(OperationSpec::RestoreApp(planned.map_err(of_workflow)?.spec))
+
+    let wish = RestoreSubject::App(app.to_owned()).into();
+    let plan = plan_restore(&context.engine, &wish).await.map_err(of_workflow)?;
+    Ok(carry_out(context, plan).await?)
+}
+
+async fn restore_lost(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    let subject = RestoreSubject::Lost(LostWish {
+        volume: Some(form.required("volume")?.to_owned()),
+        without: Vec::new(),
+    });
+    let plan = plan_of_form(context, form, subject).await?;
+
+    let is_doubtful = plan.is_partial || plan.has(RestoreNoticeKind::Defect);
+    if is_doubtful && form.act() == "restore-lost" {
+        let names = context.page.observer.names();
+        let question = html::app_data::question(&names, &plan.sentences(), "restore-lost-in-part");
+        return Ok(Reply::Shown(question));
+    }
+    Ok(carry_out(context, plan).await?)
 }
 
 /// Starts a backup for each place, and shows the first.
@@ -313,26 +359,23 @@ async fn restore_cluster(client: &ApiClient, form: &Fields) -> Result<Reply, Ref
     ))
 }
 
-async fn restore(context: &Context, client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
-    let (place, snapshot) = super::files::chosen_snapshot(form.required("snapshot")?);
+async fn restore_volume(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     let volume = form.required("volume")?;
-    let replaces = form.act() == "replace";
-    let name = if replaces { volume } else { form.required("name")? };
+    let replace = form.act() == "replace";
+    let name = if replace { volume } else { form.required("name")? };
     model::check_data_name(name)
         .map_err(Error::Invalid)
         .map_err(at("name"))?;
-    let board = form.optional("board");
-    let wanted = Wanted {
-        volume,
-        snapshot: Some(snapshot),
-        new_name: Some(name),
-        replace: replaces,
-        board: board.as_deref(),
-        place,
-        ..Wanted::default()
-    };
-    let spec = OperationSpec::Restore(restore::plan(client, &wanted).await.map_err(of_workflow)?);
-    Ok(operation::start(context, spec).await?)
+
+    let subject = RestoreSubject::Volume(VolumeWish {
+        volume: volume.to_owned(),
+        new_name: Some(name.to_owned()),
+        replace,
+        board: form.optional("board"),
+        ..VolumeWish::default()
+    });
+    let plan = plan_of_form(context, form, subject).await?;
+    Ok(carry_out(context, plan).await?)
 }
 
 #[cfg(test)]

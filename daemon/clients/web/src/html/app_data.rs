@@ -89,13 +89,13 @@ pub(crate) fn loss_question(names: &Names, notices: &[String]) -> Markup {
     }
 }
 
-/// The question if the chosen backup restores only some of the app's volumes.
-pub(crate) fn question(names: &Names, notices: &[String]) -> Markup {
+/// The question if the chosen backup restores only some of the app's volumes. `act` is the form's action that agrees.
+pub(crate) fn question(names: &Names, notices: &[String], act: &str) -> Markup {
     html! {
         div.fields data-plan {
             p.note { "This backup restores only a part of an app, whose volumes may not match afterwards." }
             @for notice in notices { p { (names.words(notice)) } }
-            button.danger name="act" value="restore-app-in-part" { "Restore that part" }
+            button.danger name="act" value=(act) { "Restore that part" }
         }
     }
 }

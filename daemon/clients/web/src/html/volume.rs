@@ -231,7 +231,7 @@ fn actions(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> M
         }
         @if view.state.conditions.iter().any(is_unavailable) {
             @if let Some(choice) = backups::choice(view, name) {
-                @let loss = "Only if its boards are gone for good. All changes since the chosen backup are lost.";
+                @let loss = "Only if its boards are gone for good. All changes since the chosen backup are lost. The other lost volumes of its app return to the same moment.";
                 (Target(backups::TO, &hidden).discard("lost", loss, choice, ("restore-lost", "Restore a backup in its place")))
             }
             @for copy in status.copies.iter().filter(|copy| !copy.is_in_step()) {

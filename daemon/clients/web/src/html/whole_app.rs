@@ -11,8 +11,7 @@ use crate::view::View;
 use management::api;
 use management::{AppStatus, AppVolume, RecoveryOffer};
 use maud::{Markup, html};
-use model::{AppSnapshot, CARD, DiskState, Node, NodeState};
-use workflows::backup::passed_over;
+use model::{CARD, DiskState, Node, NodeState};
 
 const TO: &str = "/act/app";
 
@@ -242,14 +241,12 @@ pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup 
 }
 
 /// The question before an app continues without its newest backups.
-pub(crate) fn passed_over_question(names: &Names, newer: &[AppSnapshot]) -> Markup {
+pub(crate) fn passed_over_question(names: &Names, notices: &[String]) -> Markup {
     html! {
         div.fields data-plan {
-            p.note { "Newer backups are incomplete, so the app can't continue from them. They are kept, and you can get their files under Backups." }
-            @for one in passed_over::newest(newer) {
-                p { (names.words(&one.volume)) " has a backup of " (one.time.strftime("%Y-%m-%d %H:%M UTC").to_string()) "." }
-            }
-            button.danger name="act" value="continue-anyway" { "Continue from the complete backup" }
+            p.note { "The app can't continue from its newest backups. They are kept, and you can get their files under Backups." }
+            @for notice in notices { p { (names.words(notice)) } }
+            button.danger name="act" value="continue-anyway" { "Continue anyway" }
         }
     }
 }

@@ -1,18 +1,9 @@
-//! Names and ends the holds of snapshots. A released snapshot expires as all others do.
+//! Ends the holds of snapshots. A released snapshot expires as all others do.
 
 use super::Settings;
 use client::ApiClient;
 use model::settings::backup::{BASELINES, HELD};
-use model::{AppSnapshot, HeldSnapshot, Snapshot};
-
-/// Warns of the chosen snapshots that are from after a loss of files.
-pub async fn loss_notices(api_client: &ApiClient, chosen: &[Snapshot]) -> Vec<String> {
-    let first = Box::pin(Settings::read(api_client)).await.ok();
-    let held = first
-        .and_then(|first| HELD.get(&first.labels))
-        .unwrap_or_default();
-    chosen.iter().filter_map(|one| held.loss_notice(one)).collect()
-}
+use model::{AppSnapshot, HeldSnapshot};
 
 /// Releases the chosen snapshots among those that restores have passed over, and returns them.
 ///

@@ -1,9 +1,10 @@
 //! Creates a repository, or adopts an existing one.
 
 use super::Settings;
-use super::snapshots::{self, Listing};
+use super::snapshots;
 use super::{job, key};
 use client::ApiClient;
+use management::BackupListing;
 use model::settings::backup::{APPEND_ONLY, ID};
 use model::{BackupPlace, Keep};
 use serde::Deserialize;
@@ -18,7 +19,7 @@ pub struct Opened {
     /// True if it has snapshots of this cluster, which a schedule would prune.
     pub has_own_backups: bool,
     /// Its snapshots, if they are all of other clusters.
-    pub of_others: Option<Listing>,
+    pub of_others: Option<BackupListing>,
 }
 
 /// The result of contacting an SFTP server.

@@ -3,76 +3,25 @@
 use super::{Settings, job};
 use anyhow::Context as _;
 use client::ApiClient;
-use management::api;
-use model::{CLUSTER_PATH, Cluster, ClusterMark, Snapshot};
+use management::{BackupListing, api};
+use model::{Cluster, ClusterMark, Snapshot};
 use serde_json::{Value, json};
-use std::time::Duration;
-
-/// Timeout for listing the backups, which is the first read: a hung disk never responds.
-const LIST_TIMEOUT: Duration = Duration::from_secs(600);
-
-/// The contents of a repository.
-pub struct Listing {
-    /// The snapshots of the cluster and its volumes, the oldest first.
-    pub snapshots: Vec<Snapshot>,
-    /// The IDs of snapshots that cannot be read.
-    pub unreadable: Vec<String>,
-    /// The cluster that has listed them.
-    pub cluster: Option<ClusterMark>,
-}
-
-impl Listing {
-    /// True unless another cluster made the snapshot.
-    pub fn is_own(&self, snapshot: &Snapshot) -> bool {
-        self.cluster.as_ref().is_none_or(|cluster| cluster.made(snapshot))
-    }
-
-    /// The snapshots that a restore chooses from: another cluster's only of volumes that this cluster has not saved.
-    pub fn candidates(&self) -> Vec<Snapshot> {
-        let own: std::collections::BTreeSet<&str> = self
-            .snapshots
-            .iter()
-            .filter(|one| self.is_own(one))
-            .map(|one| &*one.path)
-            .collect();
-        self.snapshots
-            .iter()
-            .filter(|one| self.is_own(one) || !own.contains(&*one.path))
-            .cloned()
-            .collect()
-    }
-
-    /// The last backup of another cluster, if this cluster has never saved itself here.
-    pub fn stranger(&self) -> Option<&Snapshot> {
-        let states = || self.snapshots.iter().filter(|one| one.path == CLUSTER_PATH);
-        states()
-            .next_back()
-            .filter(|_| !states().any(|one| self.is_own(one)))
-    }
-}
 
 /// Lists a repository.
 ///
 /// # Errors
 /// If the repository cannot be read.
-pub async fn list(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<Listing> {
+pub async fn list(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<BackupListing> {
     let request = settings.request("list", json!({}));
-    let listed = tokio::time::timeout(LIST_TIMEOUT, job(api_client, &request)).await;
-    let mut snapshots: Vec<Snapshot> =
-        listed.context("the disk or the server with the backups did not respond within ten minutes")??;
-    let unreadable = snapshots.iter().filter(|one| one.unreadable);
-    let unreadable = unreadable.map(|one| one.id.clone()).collect();
-    // Users may back up other computers to the same repository.
-    snapshots.retain(|one| one.path == CLUSTER_PATH || one.volume().or(one.image()).is_some());
-    Ok(Listing {
+    let listed = tokio::time::timeout(BackupListing::TIMEOUT, job(api_client, &request)).await;
+    let snapshots: Vec<Snapshot> = listed.context(BackupListing::TIMED_OUT)??;
+
+    // A board that is to restore a cluster may be in none.
+    let cluster = api_client.get::<Cluster>("/swarm").await.ok();
+    Ok(BackupListing::new(
         snapshots,
-        unreadable,
-        cluster: api_client
-            .get::<Cluster>("/swarm")
-            .await
-            .ok()
-            .map(|cluster| ClusterMark::of(&cluster)),
-    })
+        cluster.as_ref().map(ClusterMark::of),
+    ))
 }
 
 /// Removes snapshots, and frees the space that only they took.
@@ -144,7 +93,7 @@ mod tests {
             ApiClient::new(socket),
             Settings::new(String::new(), String::new()),
         );
-        let listed = tokio::time::timeout(2 * LIST_TIMEOUT, list(&api_client, &settings));
+        let listed = tokio::time::timeout(2 * BackupListing::TIMEOUT, list(&api_client, &settings));
         let error = listed.await.unwrap().err().unwrap().to_string();
         assert!(
             error.contains("the disk or the server with the backups"),

@@ -1,19 +1,27 @@
-//! The restore of a replicated volume whose copies are all lost.
+//! The restore of replicated volumes whose copies are all lost.
 //!
 //! ```text
-//!  creating → opening → restoring → closing → commit: the new volume takes the name
+//!  creating → opening → restoring → closing → queued, for the other volumes → commit: all take their names
 //! ```
-//! The lost volume stays until the commit, so its users wait, and a board that returns in time cancels the restore.
+//! The operation fills its own volume. Each other volume of the app is a part, which stops at `queued`, and
+//! is committed by the operation. The lost volumes stay until the commit, so their users wait, and a board
+//! that returns in time cancels the whole restore.
 
 use super::replicate::{self, new_volume, volume_id};
-use super::{Failure, Next, Outcome, absence, backups, check_managers, passed_over, present, restores};
+use super::{
+    Failure, Next, Outcome, absence, add_note, apps, backups, check_managers, passed_over, present, restores,
+};
 use crate::apps::data::is_gone;
 use crate::constraint_enforcer::can_hold;
 use crate::draft::{Draft, takes_tasks};
 use crate::{scheduler, volumes};
-use management::{Action, BackupStep, Operation, OperationSpec, Phase, Restore, RestoreLost, Step};
-use model::{NodeId, ReplicatedVolume, ReplicatedVolumeSpec, restoring_name};
+use management::{
+    Action, BackupStep, FailureKind, Operation, OperationParts, OperationSpec, OperationState, Phase,
+    Restore, RestoreLost, Step,
+};
+use model::{NodeId, ReplicatedVolume, ReplicatedVolumeSpec, first_names, restoring_name};
 use state::Format;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// True if no board that may be there has files to go on with.
@@ -76,12 +84,26 @@ fn board(draft: &Draft<'_>, spec: &RestoreLost, lost: &ReplicatedVolume) -> Resu
 
 /// Returns the title.
 pub(super) fn check(draft: &Draft<'_>, spec: &RestoreLost) -> Result<String, String> {
-    backups::check_set_up(draft, spec.place)?;
-    backups::check_snapshot_id(&spec.snapshot)?;
-    check_managers(draft, Format::Apps)?;
-    let node = board(draft, spec, &*lost(draft, spec)?)?;
-    present(draft, &node)?;
-    Ok(format!("restore the replicated volume {}", spec.volume))
+    let names: Vec<String> = spec.all().map(|one| one.volume.clone()).collect();
+    let has_duplicate = BTreeSet::from_iter(&names).len() < names.len();
+    if has_duplicate || spec.others.iter().any(|other| !other.others.is_empty()) {
+        return Err("a restore of lost volumes needs one flat list, with each volume once".to_owned());
+    }
+
+    for one in spec.all() {
+        backups::check_set_up(draft, one.place)?;
+        backups::check_snapshot_id(&one.snapshot)?;
+        check_managers(draft, Format::Apps)?;
+        let node = board(draft, one, &*lost(draft, one)?)?;
+        present(draft, &node)?;
+    }
+
+    let noun = if spec.others.is_empty() {
+        "volume"
+    } else {
+        "volumes"
+    };
+    Ok(format!("restore the replicated {noun} {}", first_names(&names)))
 }
 
 pub(super) fn next(
@@ -105,6 +127,12 @@ pub(super) fn next(
         );
         return Ok(Next::Phase(Phase::Creating, Some(Step::on_leader(create))));
     }
+
+    // The parts wait for their boards by themselves, and the commit checks all boards.
+    if operation.status.phase == Phase::Queued && !is_part_of_group(draft, operation) {
+        return fill_others(draft, operation, spec);
+    }
+
     absence::check_not_lost(draft, &spec.node)?;
     Ok(match (operation.status.phase, outcome.transpose()?) {
         (Phase::Opening, _) if replicate::open(draft, operation, &spec.node)? => {
@@ -124,7 +152,8 @@ pub(super) fn next(
             });
             Next::Phase(Phase::Restoring, Some(Step::on(&spec.node, step)))
         }
-        (Phase::Closing, _) => commit(draft, operation, spec, &old)?,
+        (Phase::Closing, _) => close(draft, operation, spec)?,
+        (Phase::Queued, _) => Next::Wait,
         (_, None) => Next::Wait,
         (Phase::Creating, Some(_)) => Next::Phase(Phase::Opening, None),
         (_, Some(output)) => {
@@ -134,29 +163,104 @@ pub(super) fn next(
     })
 }
 
-/// Renames the new volume once it is closed: its file system is mounted by its name.
-fn commit(
-    draft: &mut Draft<'_>,
-    operation: &Operation,
-    spec: &RestoreLost,
-    lost: &ReplicatedVolume,
-) -> Result<Next, Failure> {
+/// True of a volume that its app's restore commits. The restore of a cluster lets its parts commit themselves.
+fn is_part_of_group(draft: &Draft<'_>, operation: &Operation) -> bool {
+    let parent = operation.parent.as_ref().and_then(|id| draft.operation(id));
+    parent.is_some_and(|parent| matches!(parent.spec, OperationSpec::RestoreLost(_)))
+}
+
+/// Waits until the new volume is closed: its file system is mounted by its name, which the commit changes.
+fn close(draft: &mut Draft<'_>, operation: &mut Operation, spec: &RestoreLost) -> Result<Next, Failure> {
     let filled = new_volume(draft, operation)?;
     if filled.writer.is_some() || filled.closing.is_some() {
         return replicate::wait_for_device(draft, operation, &spec.node, "close").map(|()| Next::Wait);
     }
-    let renamed = ReplicatedVolume {
-        spec: lost.spec.clone(),
-        last_backup: lost.last_backup.clone(),
-        second_backup: lost.second_backup.clone(),
-        ..(*filled).clone()
+
+    if spec.others.is_empty() && !is_part_of_group(draft, operation) {
+        return commit(draft, operation, Vec::new());
+    }
+    Ok(Next::Phase(Phase::Queued, None))
+}
+
+/// Runs a part for each other volume, and commits once all parts are queued.
+fn fill_others(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    spec: &RestoreLost,
+) -> Result<Next, Failure> {
+    // A service may mount several of the volumes, so all prefer the same board.
+    let part = |other: &RestoreLost| {
+        OperationSpec::RestoreLost(RestoreLost {
+            node: spec.node.clone(),
+            ..other.clone()
+        })
     };
-    draft.forget_volume(&lost.id);
-    volumes::put(draft, &filled, renamed);
-    passed_over::release(draft, &spec.snapshot);
-    passed_over::hold(draft, &spec.passed_over, spec.place);
-    if operation.parent.is_none() {
-        restores::aftermath::restart_users(draft, &spec.volume);
+    operation.status.parts.get_or_insert_with(|| {
+        Box::new(OperationParts {
+            remaining: spec.others.iter().map(part).collect(),
+            ..OperationParts::default()
+        })
+    });
+    apps::run_parts(draft, operation)?;
+
+    let parts = apps::parts_of(draft, operation);
+    let filled = parts.filter(|part| apps::switch::is_waiting(part) && !part.cancel);
+    let filled: Vec<Operation> = filled.map(|part| Operation::clone(part)).collect();
+    if filled.len() < spec.others.len() {
+        return Ok(Next::Wait);
+    }
+
+    let boards = filled.iter().filter_map(|part| match &part.spec {
+        OperationSpec::RestoreLost(spec) => Some(spec.node.clone()),
+        _ => None,
+    });
+    let boards: Vec<NodeId> = boards.chain([spec.node.clone()]).collect();
+    if absence::awaited(draft, operation, &boards).is_some() {
+        return Ok(Next::Wait);
+    }
+    commit(draft, operation, filled)
+}
+
+/// Gives the new volumes of an operation and of its parts the names of the lost volumes.
+fn commit(draft: &mut Draft<'_>, operation: &mut Operation, parts: Vec<Operation>) -> Result<Next, Failure> {
+    // A failure does not take the draft's changes back, so every check comes before the first change.
+    let mut replacements = Vec::new();
+    for one in std::iter::once(&*operation).chain(&parts) {
+        let OperationSpec::RestoreLost(spec) = &one.spec else {
+            continue;
+        };
+        absence::check_not_lost(draft, &spec.node)?;
+        replacements.push((spec.clone(), lost(draft, spec)?, new_volume(draft, one)?));
+    }
+
+    for (spec, lost, filled) in &replacements {
+        let renamed = ReplicatedVolume {
+            spec: lost.spec.clone(),
+            last_backup: lost.last_backup.clone(),
+            second_backup: lost.second_backup.clone(),
+            ..ReplicatedVolume::clone(filled)
+        };
+        draft.forget_volume(&lost.id);
+        volumes::put(draft, filled, renamed);
+
+        passed_over::release(draft, &spec.snapshot);
+        passed_over::hold(draft, &spec.passed_over, spec.place);
+        if operation.parent.is_none() {
+            restores::aftermath::restart_users(draft, &spec.volume);
+        }
+    }
+
+    for mut part in parts {
+        for note in &part.status.notes {
+            add_note(&mut operation.status, note.clone());
+        }
+        if let Some(damage) = &part.status.error {
+            Failure::new(FailureKind::MissingData, damage).record(&mut operation.status);
+        }
+
+        part.status.state = OperationState::Finishing;
+        part.status.waiting = None;
+        draft.set_operation(part);
     }
     Ok(Next::Finish(Vec::new()))
 }

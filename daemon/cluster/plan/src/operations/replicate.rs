@@ -86,10 +86,12 @@ pub(super) fn opens(operation: &Operation, volume: &ReplicatedVolume) -> Option<
     else {
         return None;
     };
-    let is_filled = matches!(
-        operation.status.phase,
-        Phase::Opening | Phase::Copying | Phase::Queued | Phase::Stopping | Phase::Syncing | Phase::Restoring
-    );
+    let is_filled = match operation.status.phase {
+        Phase::Opening | Phase::Copying | Phase::Stopping | Phase::Syncing | Phase::Restoring => true,
+        // A restored volume is closed before it waits for the other volumes.
+        Phase::Queued => matches!(operation.spec, OperationSpec::Replicate(_)),
+        _ => false,
+    };
     (is_filled && volume.id == volume_id(operation) && volume.is_in_step_on(node)).then(|| node.clone())
 }
 

@@ -95,7 +95,10 @@ pub(super) fn enter(operation: &Operation, phase: Phase) -> Next {
     }
 }
 
-fn parts_of<'d>(draft: &'d Draft<'_>, operation: &'d Operation) -> impl Iterator<Item = &'d Arc<Operation>> {
+pub(super) fn parts_of<'d>(
+    draft: &'d Draft<'_>,
+    operation: &'d Operation,
+) -> impl Iterator<Item = &'d Arc<Operation>> {
     let is_part = |part: &&Arc<Operation>| part.parent.as_ref() == Some(&operation.id);
     draft.operations().filter(is_part)
 }

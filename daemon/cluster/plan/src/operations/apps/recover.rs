@@ -43,8 +43,12 @@ pub(super) fn plan(
         ));
     }
     let offer = chosen_offer(draft, app, &status, spec)?;
+    let snapshot_of = |volume: &str, backup: &VolumeBackup| {
+        let substitute = spec.substitutes.iter().find(|one| one.volume == volume);
+        substitute.map_or(&backup.snapshot, |one| &one.snapshot).clone()
+    };
     let restore = |volume: &str, backup: &VolumeBackup| Restore {
-        snapshot: backup.snapshot.clone(),
+        snapshot: snapshot_of(volume, backup),
         source: volume.to_owned(),
         volume: volume.to_owned(),
         node: to.id.clone(),

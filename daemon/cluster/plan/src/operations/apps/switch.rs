@@ -9,8 +9,8 @@ use crate::operations::stops;
 use management::{Operation, OperationState, Phase};
 use std::sync::Arc;
 
-/// True of a part that has copied its volume, and waits for the app to stop.
-pub(super) fn is_waiting(part: &Operation) -> bool {
+/// True of a part that has filled its volume, and waits for the other parts.
+pub(in crate::operations) fn is_waiting(part: &Operation) -> bool {
     (part.status.state, part.status.phase) == (OperationState::Running, Phase::Queued)
 }
 

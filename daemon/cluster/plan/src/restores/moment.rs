@@ -1,9 +1,19 @@
-//! Chooses the snapshots of one moment of an app. Pure.
+//! Chooses the snapshots of one moment.
 
-use super::snapshots::Listing;
-use super::{Snapshot, passed_over};
-use anyhow::Context as _;
-use model::{AppSnapshot, SnapshotTag, is_anonymous_name};
+use super::passed_over;
+use management::BackupListing;
+use model::errdefs::Error;
+use model::{AppSnapshot, Snapshot, SnapshotTag, is_anonymous_name};
+
+/// The newest whole snapshots of these volumes that are of one moment, in the order of the names.
+pub(super) fn last_whole<'s>(all: &'s [Snapshot], volumes: &[String]) -> Option<Vec<&'s Snapshot>> {
+    // Snapshots of early releases have no moment, and a single volume needs none.
+    if let [only] = volumes {
+        let is_usable = |one: &&Snapshot| one.volume() == Some(only) && one.is_whole() && !one.twin;
+        return all.iter().rfind(is_usable).map(|snapshot| vec![snapshot]);
+    }
+    model::last_moment(&Vec::from_iter(all), volumes)
+}
 
 /// The snapshots that take an app back to one moment.
 #[derive(Debug, Default)]
@@ -16,56 +26,58 @@ pub(super) struct Moment {
     pub unmounted: Vec<Snapshot>,
 }
 
-/// The moment of the snapshot whose ID has this prefix, or else the last complete one. `volumes`: the app's named volumes.
+/// The moment of the snapshot whose ID has this prefix, or else the app's last complete moment. `volumes` are
+/// the app's named volumes.
 pub(super) fn choose(
-    listing: &Listing,
+    listing: &BackupListing,
     app: &str,
     volumes: &[String],
     id: Option<&str>,
-) -> anyhow::Result<Moment> {
+) -> Result<Moment, Error> {
     let all = id.map_or_else(|| listing.candidates(), |_| listing.snapshots.clone());
     let mut usable: Vec<&Snapshot> = all.iter().filter(|one| !one.twin).collect();
     if let Some(id) = id {
         let chosen = all.iter().find(|one| one.id.starts_with(id));
-        let chosen = chosen.with_context(|| format!("no backup has the id {id}: see bramble backup ls"))?;
+        let chosen = chosen
+            .ok_or_else(|| Error::NotFound(format!("no backup has the id {id}: see bramble backup ls")))?;
         usable.retain(|one| one.tag(SnapshotTag::Moment) == chosen.tag(SnapshotTag::Moment));
     }
+
+    let is_of_app = |one: &Snapshot| one.values(SnapshotTag::App).any(|name| name == app);
     let is_anonymous = |one: &Snapshot| {
-        one.volume()
-            .is_some_and(|name| is_anonymous_name(name) && !volumes.iter().any(|own| own == name))
-            && one.values(SnapshotTag::App).any(|name| name == app)
+        let is_unnamed = |name: &str| is_anonymous_name(name) && !volumes.iter().any(|own| own == name);
+        one.volume().is_some_and(is_unnamed) && is_of_app(one)
     };
+
     // A volume that was added after the backup stays as it is.
     let mut saved = volumes.to_vec();
     saved.retain(|name| usable.iter().any(|one| one.volume() == Some(name)));
     let named = model::last_moment(&usable, &saved);
+
     let first = match &named {
-        Some(named) => named.first().copied(),
-        None => usable
-            .iter()
-            .copied()
-            .rfind(|one| saved.is_empty() && is_anonymous(one) && one.is_whole()),
+        Some(named) => named.first(),
+        None if saved.is_empty() => usable.iter().rfind(|one| is_anonymous(one) && one.is_whole()),
+        None => None,
     };
-    let moment = first.and_then(|first| first.tag(SnapshotTag::Moment)).with_context(|| {
-        format!("{app} has no such complete backup of one moment: see bramble backup ls, and restore single volumes with --volume")
-    })?;
-    let is_of_moment = |one: &Snapshot| one.tag(SnapshotTag::Moment) == Some(moment);
-    let anonymous = usable
-        .iter()
-        .copied()
-        .filter(|one| is_anonymous(one) && is_of_moment(one));
+    let Some(moment) = first.copied().and_then(|first| first.tag(SnapshotTag::Moment)) else {
+        return Err(Error::NotFound(format!(
+            "{app} has no such complete backup of one moment: see bramble backup ls, and restore single \
+             volumes with --volume"
+        )));
+    };
+    usable.retain(|one| one.tag(SnapshotTag::Moment) == Some(moment));
+
+    let anonymous = usable.iter().copied().filter(|one| is_anonymous(one));
     let snapshots: Vec<Snapshot> = named.into_iter().flatten().chain(anonymous).cloned().collect();
+
     let newer = |chosen: &Snapshot| match id {
         None => passed_over::newer_than(chosen, &all),
         Some(_) => passed_over::incomplete_after(chosen, &all),
     };
-    let unmounted = usable.iter().copied().filter(|one| {
-        is_of_moment(one)
-            && one.values(SnapshotTag::App).any(|name| name == app)
-            && snapshots.iter().all(|chosen| chosen.volume() != one.volume())
-    });
+    usable.retain(|one| is_of_app(one) && snapshots.iter().all(|chosen| chosen.volume() != one.volume()));
+
     Ok(Moment {
-        unmounted: unmounted.cloned().collect(),
+        unmounted: usable.into_iter().cloned().collect(),
         passed_over: snapshots.iter().flat_map(newer).collect(),
         snapshots,
     })
@@ -87,7 +99,7 @@ mod tests {
             tags: vec![SnapshotTag::Moment.with(&id[1..2]), SnapshotTag::App.with("shop")],
             ..Snapshot::default()
         };
-        let listing = Listing {
+        let listing = BackupListing {
             snapshots: words.split(' ').map(snapshot).collect(),
             unreadable: Vec::new(),
             cluster: None,

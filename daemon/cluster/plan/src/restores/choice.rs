@@ -1,43 +1,43 @@
-//! Chooses the backup to restore. Several boards may have volumes of the same name, so the last backup of that name may be a twin's. Pure.
+//! Chooses the snapshot of one volume. Several boards may have volumes of the same name, so the last backup
+//! of that name may be a twin's.
 
-use super::Snapshot;
-use anyhow::{Context as _, bail, ensure};
-use model::{LocalCopy, LocalVolume};
+use model::errdefs::Error;
+use model::{LocalCopy, LocalVolume, Snapshot};
 
 /// The backups of a volume, the oldest first.
-fn of_volume<'a>(all: &'a [Snapshot], name: &str) -> anyhow::Result<Vec<&'a Snapshot>> {
+fn of_volume<'a>(all: &'a [Snapshot], name: &str) -> Result<Vec<&'a Snapshot>, Error> {
     let found: Vec<&Snapshot> = all.iter().filter(|one| one.volume() == Some(name)).collect();
-    ensure!(
-        !found.is_empty(),
-        "there is no backup of a volume {name}: see bramble backup ls"
-    );
+    if found.is_empty() {
+        return Err(Error::NotFound(format!(
+            "there is no backup of a volume {name}: see bramble backup ls"
+        )));
+    }
     Ok(found)
 }
 
-/// The backup whose ID has this prefix.
-///
-/// # Errors
-/// If no backup of the volume has it, or several do.
-pub fn by_id<'a>(all: &'a [Snapshot], name: &str, id: &str) -> anyhow::Result<&'a Snapshot> {
-    let mut fitting = of_volume(all, name)?
-        .into_iter()
-        .filter(|one| one.id.starts_with(id));
-    match (fitting.next(), fitting.next()) {
-        (Some(one), None) => Ok(one),
-        (None, _) => bail!("no backup of {name} has the id {id}: see bramble backup ls"),
-        (Some(_), Some(_)) => bail!("the id {id} matches several backups of {name}"),
+/// The volume's only backup whose ID has this prefix.
+pub(super) fn by_id<'a>(all: &'a [Snapshot], name: &str, id: &str) -> Result<&'a Snapshot, Error> {
+    let mut fitting = of_volume(all, name)?;
+    fitting.retain(|snapshot| snapshot.id.starts_with(id));
+
+    match fitting[..] {
+        [only] => Ok(only),
+        [] => Err(Error::NotFound(format!(
+            "no backup of {name} has the id {id}: see bramble backup ls"
+        ))),
+        _ => Err(Error::Invalid(format!(
+            "the id {id} matches several backups of {name}"
+        ))),
     }
 }
 
-/// The last complete backup, or else the last backup. `copy`: the intended copy of the local volume, if the cluster knows one.
-///
-/// # Errors
-/// If the volume has no backup.
-pub fn last<'a>(
+/// The last complete backup, or else the last backup. `copy` is the intended copy of the local volume, if the
+/// cluster knows one.
+pub(super) fn last<'a>(
     all: &'a [Snapshot],
     name: &str,
     copy: Option<(&LocalVolume, &LocalCopy)>,
-) -> anyhow::Result<&'a Snapshot> {
+) -> Result<&'a Snapshot, Error> {
     let mut found = of_volume(all, name)?;
     match copy {
         Some((volume, copy))
@@ -49,12 +49,13 @@ pub fn last<'a>(
         None if found.iter().any(|one| !one.twin) => found.retain(|one| !one.twin),
         None => {}
     }
+
     let whole = found.iter().rfind(|one| one.defect().is_none());
-    whole.or(found.last()).copied().with_context(|| {
-        format!(
+    whole.or(found.last()).copied().ok_or_else(|| {
+        Error::NotFound(format!(
             "all backups of {name} are from other boards' volumes of that name. To use one anyway, pass \
              --snapshot ID (see bramble backup ls)"
-        )
+        ))
     })
 }
 
@@ -63,7 +64,9 @@ fn is_of_primary(snapshot: &Snapshot, volume: &LocalVolume, primary: &LocalCopy)
         .last_backup
         .as_ref()
         .is_some_and(|backup| backup.snapshot == snapshot.id);
-    // Earlier releases do not mark twins' backups. A backup from a board without a twin must be of the primary copy.
+
+    // Earlier releases do not mark twins' backups. A backup from a board without a twin must be of the
+    // primary copy.
     let mut twins = volume
         .copies
         .iter()
@@ -77,18 +80,17 @@ pub(super) fn check_certain(
     all: &[Snapshot],
     volume: &LocalVolume,
     copy: &LocalCopy,
-) -> anyhow::Result<()> {
-    let (name, host, board) = (&volume.name, &last.host, &copy.board);
-    let has_own = all
-        .iter()
-        .any(|one| one.path == last.path && one.host == *board && !one.twin);
-    let has_record = volume.last_backup.is_some();
-    ensure!(
-        host == board || has_record || !has_own,
-        "{name} is on {board}, but the last backup of that name was made on {host} and may be of a different \
-         volume. Choose a backup with --snapshot ID (see bramble backup ls)"
-    );
-    Ok(())
+) -> Result<(), Error> {
+    let is_own = |one: &Snapshot| one.path == last.path && one.host == copy.board && !one.twin;
+    if last.host == copy.board || volume.last_backup.is_some() || !all.iter().any(is_own) {
+        return Ok(());
+    }
+
+    Err(Error::Conflict(format!(
+        "{} is on {}, but the last backup of that name was made on {} and may be of a different volume. \
+         Choose a backup with --snapshot ID (see bramble backup ls)",
+        volume.name, copy.board, last.host
+    )))
 }
 
 #[cfg(test)]
