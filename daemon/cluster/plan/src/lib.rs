@@ -44,6 +44,7 @@ mod new_task;
 mod operations;
 mod orchestrator;
 mod platforms;
+mod previous_release;
 mod quorum;
 mod relief;
 pub mod restores;

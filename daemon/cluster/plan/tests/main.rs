@@ -30,4 +30,5 @@ mod system_updates;
 mod turns;
 mod updates;
 mod volumes;
+mod ways_back;
 mod whole_apps;

@@ -25,10 +25,13 @@ pub(super) fn condition(cluster: &ClusterView) -> Option<Condition> {
         |one| matches!(&one.spec, OperationSpec::UpdateSystem(spec) if spec.bundle.version == version),
     );
     let last = attempts.max_by_key(|one| one.meta.created_at);
-    if let Some(error) = last
-        .filter(|last| last.is_automatic)
-        .and_then(|last| last.status.error.as_ref())
-    {
+    let tried = cluster.view.tried_release(version);
+    let failure = match last {
+        Some(last) if last.is_automatic => last.status.error.as_ref(),
+        Some(_) => None,
+        None => tried.and_then(|tried| tried.failure.as_ref()),
+    };
+    if let Some(error) = failure {
         let failed = about(
             ConditionKind::ReleaseFailed,
             format!("installing Bramble {version} failed: {error}"),
@@ -36,7 +39,7 @@ pub(super) fn condition(cluster: &ClusterView) -> Option<Condition> {
         return Some(failed.advise("remove the cause, and run bramble update --latest"));
     }
     let advice = match policy.mode {
-        AppUpdateMode::Auto if last.is_none() => format!(
+        AppUpdateMode::Auto if last.is_none() && tried.is_none() => format!(
             "it is installed in the window {}, or now by bramble update --latest",
             policy.window
         ),

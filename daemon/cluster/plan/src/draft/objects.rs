@@ -9,6 +9,7 @@ mod due;
 mod edits;
 mod finish;
 mod holds;
+mod releases;
 mod settings;
 mod tasks;
 
@@ -20,6 +21,7 @@ use crate::draft::time::{SKEW, after, wait};
 use crate::draft::writers::Planner;
 use crate::draft::{PlanCache, Reason, Reports, Subject};
 use jiff::SignedDuration;
+use management::rollout::TriedRelease;
 use model::{
     Ailment, Availability, Cluster, Network, NetworkId, Node, NodeId, NodeState, ReplicatedVolume, Service,
     ServiceId, Task, TaskId, TaskState, Timestamp,
@@ -44,6 +46,7 @@ pub struct Draft<'a> {
     committed: Table<Service>,
     /// The secrets of backups whose labels were changed.
     backup_secrets: BTreeMap<model::BackupPlace, model::Secret>,
+    tried_releases: Table<TriedRelease>,
     /// Made in this plan, by service.
     new_tasks: BTreeMap<ServiceId, usize>,
     /// Their sum.
@@ -111,6 +114,7 @@ impl<'a> Draft<'a> {
             cache,
             committed: Service::table(view).clone(),
             backup_secrets: BTreeMap::new(),
+            tried_releases: TriedRelease::table(view).clone(),
             new_tasks: BTreeMap::new(),
             all_new_tasks: 0,
             edits: 0,

@@ -288,7 +288,7 @@ fn choose_board(draft: &Draft<'_>, mut spec: Move, app: &str, tasks: &[Task]) ->
 }
 
 /// The end of the pause after an automatic move that failed or was cancelled by a user.
-fn backoff_end(draft: &Draft<'_>, operation: &Operation) -> Option<Timestamp> {
+pub(super) fn backoff_end(draft: &Draft<'_>, operation: &Operation) -> Option<Timestamp> {
     let status = &operation.status;
     let gave_up = status.state == OperationState::Failed
         || status.state == OperationState::Cancelled && operation.cancel;

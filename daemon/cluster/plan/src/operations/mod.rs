@@ -13,6 +13,7 @@ mod claims;
 mod disaster_recovery;
 mod failure;
 mod followers;
+mod history;
 mod imports;
 mod left_volumes;
 mod lifecycle;
@@ -54,8 +55,6 @@ use rand::Rng;
 use state::{Format, View};
 use std::sync::Arc;
 
-/// Operations that are kept after their end.
-const HISTORY: usize = 50;
 /// Notes that an operation keeps.
 const MAX_NOTES: usize = 200;
 
@@ -229,12 +228,8 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     rehearsals::schedule::apply(draft);
     updates::apply(draft);
     system::releases::apply(draft);
-    let ended = draft.operations().filter(|operation| is_history(operation));
-    let mut ended: Vec<_> = ended.map(|one| (one.meta.updated_at, one.id.clone())).collect();
-    ended.sort();
-    for (_, id) in ended.iter().rev().skip(HISTORY) {
-        draft.remove_operation(id);
-    }
+    system::releases::remember(draft);
+    history::trim(draft);
 }
 
 fn is_history(operation: &Operation) -> bool {

@@ -5,6 +5,7 @@
 
 pub mod oracle;
 mod repository;
+mod wishes;
 
 use super::jobs::Jobs;
 use super::memory::Memory;
@@ -492,34 +493,6 @@ impl Home {
         })
     }
 
-    /// The restore of the app's last complete backup, if the app has both volumes, each with a backup and a board.
-    pub fn last_restore(&self) -> Option<OperationSpec> {
-        let snapshots = self.status().volumes.into_iter().map(|volume| {
-            let mut nodes = self.simulated.view.nodes();
-            Some(AppSnapshot {
-                node: nodes
-                    .find(|node| volume.boards.contains(&node.description.hostname))?
-                    .id
-                    .clone(),
-                snapshot: volume.last_backup?.snapshot,
-                time: self.simulated.now,
-                volume: volume.name,
-                ..AppSnapshot::default()
-            })
-        });
-        let snapshots: Vec<AppSnapshot> = snapshots.collect::<Option<_>>()?;
-        // Clients ask before they restore a part of a moment, and the owner declines.
-        if snapshots.len() < VOLUMES.len() {
-            return None;
-        }
-        Some(OperationSpec::RestoreApp(RestoreApp {
-            service: self.id_of("shop_db"),
-            volumes: snapshots.iter().map(|one| one.volume.clone()).collect(),
-            snapshots,
-            ..RestoreApp::default()
-        }))
-    }
-
     pub fn cancel(&mut self, id: &OperationId) -> Result<(), String> {
         disks::request(&mut self.simulated, |one| {
             controlapi::operations::cancel(&one.view, id, one.now)
@@ -528,16 +501,6 @@ impl Home {
 
     pub fn operation(&self, id: &OperationId) -> &Operation {
         self.simulated.view.operation(id).unwrap()
-    }
-
-    pub fn recovery(&self, board: usize) -> OperationSpec {
-        let offers = self.status().recovery_offers();
-        OperationSpec::RecoverApp(RecoverApp {
-            app: APP.to_owned(),
-            to: node_id(board),
-            snapshots: offers.first().map(RecoveryOffer::snapshots).unwrap_or_default(),
-            ..RecoverApp::default()
-        })
     }
 
     pub fn remove(&mut self) {

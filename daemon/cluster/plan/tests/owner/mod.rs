@@ -15,6 +15,11 @@ mod room;
 
 use crate::saved_folders::with_folder;
 use crate::simulated::{disks, effort, node_id, spec};
+use crate::system_updates::{publish, running_update};
+use controlapi::Request;
+use controlapi::review::{Origin, Way};
+use controlapi::secrets_configs::Edit;
+use controlapi::services::ServiceRequest;
 use home::{Home, move_to, protection};
 use management::*;
 use model::*;
@@ -27,7 +32,7 @@ const STEPS_PER_SEED: usize = 10;
 
 type Step = fn(&mut Home, &mut StdRng);
 
-const STEPS: [(&str, Step); 17] = [
+const STEPS: [(&str, Step); 20] = [
     ("edit, and roll back", edit),
     ("rename a volume", rename),
     ("update", update),
@@ -40,6 +45,9 @@ const STEPS: [(&str, Step); 17] = [
     ("lose a board", lose_board),
     ("lose a card", lose_card),
     ("protect", protect),
+    ("reject a release", reject_release),
+    ("lose both copies", lose_copies),
+    ("interrupt an import", interrupt_import),
     ("back up, and restore", restore),
     ("rehearse", rehearse),
     ("lose photos", |home, _| home.lose_photos()),
@@ -94,6 +102,17 @@ fn take_step(home: &mut Home, seed: u64, steps: &[(&str, Step)], rng: &mut StdRn
     let (name, step) = steps.choose(rng).unwrap();
     println!("seed {seed}: {name}");
     step(home, rng);
+
+    // No decision may depend on the operations that the history happens to keep.
+    if rng.random_bool(0.3) {
+        disks::flush_history(&mut home.simulated);
+    }
+    assert_eq!(
+        running_update(&home.simulated),
+        None,
+        "a rejected release is installed"
+    );
+
     home.until_running();
     home.check_holds();
     assert!(
@@ -279,6 +298,59 @@ fn protect(home: &mut Home, _: &mut StdRng) {
     home.carry_out(&protection())
         .unwrap_or_else(|error| panic!("{error}: {:?}", disks::show(&home.simulated)));
     assert_eq!(home.status().risks, [""; 0]);
+}
+
+fn reject_release(home: &mut Home, _: &mut StdRng) {
+    let version = format!("2.{}", home.simulated.now.as_second());
+    publish(&mut home.simulated, &version, "00:00-24:00");
+    home.until("the update", |home| running_update(&home.simulated).is_some());
+
+    let id = running_update(&home.simulated).unwrap();
+    home.cancel(&id).unwrap();
+    home.follow(&id).unwrap_err();
+}
+
+/// The last backup of one volume may be damaged.
+fn lose_copies(home: &mut Home, rng: &mut StdRng) {
+    protect(home, rng);
+    home.back_up();
+    home.back_up();
+    home.last_snapshot(home::VOLUMES.choose(rng).unwrap()).damaged = rng.random();
+
+    home.lose_all_copies();
+    home.restored.clear();
+    home.restore_lost();
+    home.check_one_moment();
+}
+
+/// The docker command knows nothing of imports.
+fn interrupt_import(home: &mut Home, _: &mut StdRng) {
+    let import = UnfinishedImport {
+        app: "blog".to_owned(),
+        volumes: ["posts".to_owned()].into(),
+        ..UnfinishedImport::default()
+    };
+    let mut submit = |request: Request| {
+        disks::request(&mut home.simulated, |one| {
+            request.decide(&one.view, &one.reports, one.now, &mut one.rng)
+        })
+    };
+    let edit = |edit| Request::Config("import".to_owned(), edit, AccessRole::Admin);
+    submit(edit(Edit::Create(import.to_config()))).unwrap();
+
+    let mut blog = ServiceSpec {
+        name: "blog".to_owned(),
+        ..ServiceSpec::default()
+    };
+    spec::write(&mut blog, &["image=blog:1", "replicas=1", "mount=posts"]);
+    let create = ServiceRequest {
+        origin: Origin::admin(Way::Docker),
+        ..blog.into()
+    };
+    let refusal = submit(Request::CreateService(Box::new(create))).unwrap_err();
+    assert_eq!(refusal, import.refusal("posts"));
+
+    submit(edit(Edit::Remove)).unwrap();
 }
 
 /// The owner names one volume, and gets the app.

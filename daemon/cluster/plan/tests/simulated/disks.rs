@@ -355,6 +355,21 @@ pub fn start(simulated: &mut SimulatedCluster, spec: &OperationSpec) -> Result<(
     )
 }
 
+/// Adds as many ended operations as the history keeps, as two months of nightly backups would.
+pub fn flush_history(simulated: &mut SimulatedCluster) {
+    simulated.pass(super::SECOND);
+
+    let mut transaction = Transaction::new();
+    for _ in 0..50 {
+        let id = OperationId::generate(&mut simulated.rng);
+        let mut check = Operation::new(id, OperationSpec::CheckBackups, String::new(), simulated.now);
+        check.status.state = management::OperationState::Done;
+        transaction.create(check);
+    }
+    simulated.commit(&transaction);
+    simulated.settle();
+}
+
 /// Cancels the newest operation.
 pub fn cancel(simulated: &mut SimulatedCluster) -> Result<(), String> {
     let newest = simulated

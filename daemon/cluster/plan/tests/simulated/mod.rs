@@ -222,6 +222,15 @@ impl SimulatedCluster {
     }
 
     pub fn commit(&mut self, transaction: &Transaction) {
+        // A real store has to read what it wrote. Tasks are too many to check.
+        for change in &transaction.changes {
+            if let state::Change::Create(object) = change
+                && !matches!(object, state::Object::Task(_))
+            {
+                serde_json::from_slice::<state::Object>(&serde_json::to_vec(object).unwrap()).unwrap();
+            }
+        }
+
         self.commits += 1;
         self.view = self
             .view

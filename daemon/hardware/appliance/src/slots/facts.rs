@@ -2,7 +2,10 @@
 
 use crate::slots::trials::{self, TrialState};
 use crate::slots::{Paths, Running, Slot, State, card, restart, root, running, states};
-use model::{RELEASES_URL, SYSTEM_LABEL, TRIAL_LABEL, UPDATE_FAILED_LABEL, UPDATE_IMPOSSIBLE_LABEL};
+use model::{
+    RELEASES_URL, SYSTEM_LABEL, TRIAL_LABEL, UPDATE_FAILED_LABEL, UPDATE_FAILED_VERSION_LABEL,
+    UPDATE_IMPOSSIBLE_LABEL,
+};
 use std::collections::BTreeMap;
 
 /// The engine label with the slot that runs.
@@ -25,6 +28,8 @@ pub struct Facts {
     pub states: (State, State),
     /// The state of the last trial.
     pub outcome: TrialState,
+    /// The version of the last trial, if that is known.
+    pub tried_version: Option<String>,
     /// True if the board was in a cluster before the last trial.
     pub was_member: Option<bool>,
     /// The reason why no update can be tried here, if none can.
@@ -54,6 +59,7 @@ pub fn facts(paths: &Paths) -> Option<Facts> {
         states: (states::get(paths, Slot::A), states::get(paths, Slot::B)),
         outcome,
         impossible,
+        tried_version: tried.as_ref().and_then(|tried| tried.version.clone()),
         was_member: tried
             .filter(|tried| running.slot == Some(tried.slot))
             .map(|tried| tried.member),
@@ -77,6 +83,9 @@ impl Facts {
         }
         if let TrialState::Failed(why) = &self.outcome {
             labels.insert(UPDATE_FAILED_LABEL.to_owned(), why.clone());
+            if let Some(version) = &self.tried_version {
+                labels.insert(UPDATE_FAILED_VERSION_LABEL.to_owned(), version.clone());
+            }
         }
         labels
     }
@@ -149,11 +158,13 @@ mod tests {
             ("B", "true")
         );
 
-        trials::end(&paths, Slot::B, None, TrialResult::Failed("no session".into())).unwrap();
+        let failure = TrialResult::Failed("no session".into());
+        trials::end(&paths, Slot::B, Some("2026.12".into()), failure).unwrap();
         put(paths.chosen_partition(), [0, 0, 0, 2]);
         put(paths.chosen_tryboot(), [0, 0, 0, 0]);
         let said = facts(&paths).unwrap();
         assert!(said.labels()[UPDATE_FAILED_LABEL].contains("no session"));
+        assert_eq!(said.labels()[UPDATE_FAILED_VERSION_LABEL], "2026.12");
         assert!(said.problems[0].contains("the last update failed"));
         assert!(!said.labels().contains_key(TRIAL_LABEL));
     }

@@ -71,7 +71,7 @@ impl Home {
                 self.saved_store = Some(self.simulated.view.clone());
                 StepEvent::Done(output)
             }
-            BackupStep::Restore { restore, .. } if self.unreadable == Some(&restore.volume) => {
+            BackupStep::Restore { restore, .. } if self.is_unreadable(operation, restore) => {
                 StepEvent::Failed("no room".to_owned())
             }
             BackupStep::Restore { restore, .. } => {
@@ -81,6 +81,15 @@ impl Home {
             BackupStep::Stage(staging) => self.stage(&operation.id, staging),
             _ => StepEvent::Done(output),
         }
+    }
+
+    fn is_unreadable(&self, operation: &Operation, restore: &Restore) -> bool {
+        // A lost volume is filled under a temporary name.
+        let name = match &operation.spec {
+            OperationSpec::RestoreLost(spec) => &spec.volume,
+            _ => &restore.volume,
+        };
+        self.unreadable == Some(name)
     }
 
     fn stage(&mut self, id: &OperationId, Staging { volumes, pass }: &Staging) -> StepEvent {
