@@ -48,7 +48,7 @@ const UPGRADE: &[Piece] = &[piece(
 
 pub const VM: Piece = piece(
     "vm",
-    12,
+    18,
     &[&BUILD],
     Vm(&[
         "tests/vm/run all",
