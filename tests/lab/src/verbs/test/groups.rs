@@ -29,9 +29,9 @@ pub fn all_pieces() -> impl Iterator<Item = &'static Piece> {
 
 /// Partitions by hash keep a story in its piece when other stories are added.
 pub const STORIES: &[Piece] = &[
-    piece("stories-1", 19, &[&BUILD], OtherStories("hash:1/4")),
-    piece("stories-2", 19, &[&BUILD], OtherStories("hash:2/4")),
-    piece("stories-3", 19, &[&BUILD], OtherStories("hash:3/4")),
+    piece("stories-1", 12, &[&BUILD], OtherStories("hash:1/4")),
+    piece("stories-2", 15, &[&BUILD], OtherStories("hash:2/4")),
+    piece("stories-3", 16, &[&BUILD], OtherStories("hash:3/4")),
     piece("stories-4", 19, &[&BUILD], OtherStories("hash:4/4")),
 ];
 
