@@ -91,15 +91,15 @@ impl Upgrade {
             Data::make(&lab)
         })?;
         let names = story.step("it names images", &log, || ImageNames::make(&lab))?;
-        let hold = || Held::begin(&lab, lab.board(1), "cards");
-        let held = is_compatible.then(|| story.step("it begins a backup and a restore", &log, hold));
+        let hold = || Held::begin(lab.board(1), "cards");
+        let held = is_compatible.then(|| story.step("it begins a backup", &log, hold));
         let held = held.transpose()?;
         let (before, cards) = story.step("what the cluster has is noted", &log, || {
             Ok((Inventory::of(&lab)?, Cards::copy(&lab, &cards)?))
         })?;
-        // The operations stay open on the copies of the cards.
+        // The backup stays open on the copies of the cards.
         if let Some(held) = &held {
-            story.step("it ends the backup and the restore", &log, || held.release(&lab))?;
+            story.step("it ends the backup", &log, || held.release(&lab))?;
         }
         match is_compatible {
             true => board_by_board(&lab, &before, &mut story).context("after an update board by board")?,
@@ -133,9 +133,9 @@ impl Upgrade {
     }
 }
 
-/// Has today's leader end the operations that the old daemon began.
+/// Has today's leader end the backup that the old daemon began.
 fn end_held(lab: &Lab, held: &Held<'_>, story: &mut StepReport) -> Result<()> {
-    let what = "the old daemon's operations are finished or undone";
+    let what = "the old daemon's backup is finished or undone";
     let endings = story.step(what, &lab.board(1).log(), || held.release(lab))?;
     story.note(endings);
     Ok(())
@@ -184,8 +184,8 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
     story.step("every board saves and restores for the old leader", &log, || {
         operations::work(lab, "old-leads")
     })?;
-    let held = story.step("the old leader begins a backup and a restore", &log, || {
-        Held::begin(lab, lab.board(last), "mixed")
+    let held = story.step("the old leader begins a backup", &log, || {
+        Held::begin(lab.board(last), "mixed")
     })?;
     story.step(
         "the leader is updated; a new leader leads an old follower",

@@ -1,9 +1,10 @@
-//! Backups and restores across an update: on boards of two versions, and begun by one version and ended by the other.
+//! Backups and restores across an update: on boards of two versions, and a backup that one version begins
+//! and the other ends.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use lab::{
     Board, Lab,
-    ask::{TIMEOUT, bramble, docker, until, words, words_with},
+    ask::{TIMEOUT, bramble, docker, words, words_with},
 };
 use serde_json::{Value, json};
 
@@ -47,70 +48,43 @@ fn save_and_restore(board: &Board, name: &str) -> Result<()> {
     has_page(board, name, name)
 }
 
-/// A backup that waits in its hook, and a restore that waits behind the backup.
+/// A backup that waits in its hook. A restore can't be held behind it, as restores take a backup's turn.
 pub struct Held<'a> {
     board: &'a Board,
-    /// The content of the restored file. Lowercase letters only, as the operations' IDs have it too.
+    /// Lowercase letters only, as the operation's ID has the name too.
     name: &'static str,
-    /// The volume that the restore creates.
-    target: String,
-    /// The operations' paths in the API.
+    /// The operation's path in the API.
     backup: String,
-    restore: String,
 }
 
 impl<'a> Held<'a> {
-    /// Returns once the leader has issued the steps of both operations.
-    pub fn begin(lab: &Lab, board: &'a Board, name: &'static str) -> Result<Self> {
-        let held = Held {
+    /// Returns once the backup has reached its hook.
+    pub fn begin(board: &'a Board, name: &'static str) -> Result<Self> {
+        let path = format!("/bramble/operations/b{name:0<24}");
+        exec(board, "rm -f /entered; echo >/gate")?;
+
+        let spec = json!({ "Backup": { "Volumes": [volume(board)] } });
+        board.api("PUT", &path, Some(&spec.to_string()))?.ok()?;
+        lab::must_become("the backup's hook", TIMEOUT, || exec(board, "test -e /entered"))?;
+
+        let operation = get(board, &path)?;
+        ensure!(operation["Status"]["State"] == "running", "not held: {operation}");
+        Ok(Held {
             board,
             name,
-            target: format!("{name}-held"),
-            backup: format!("/bramble/operations/b{name:0<24}"),
-            restore: format!("/bramble/operations/r{name:0<24}"),
-        };
-        // The command's restore has the IDs of the snapshot and the node.
-        save_and_restore(board, name)?;
-        let all = get(board, "/bramble/operations")?;
-        let mut specs = all.as_array().into_iter().flatten().map(|one| &one["Spec"]);
-        let restore = specs.find(|spec| spec["Restore"]["Volume"] == name);
-        let mut restore = restore.context("the restore is not listed")?.clone();
-        restore["Restore"]["Volume"] = json!(held.target);
-
-        exec(board, "rm -f /entered; echo >/gate")?;
-        let backup = json!({ "Backup": { "Volumes": [volume(board)] } });
-        board.api("PUT", &held.backup, Some(&backup.to_string()))?.ok()?;
-        lab::must_become("the backup's hook", TIMEOUT, || exec(board, "test -e /entered"))?;
-        board
-            .api("PUT", &held.restore, Some(&restore.to_string()))?
-            .ok()?;
-        lab.wait_for("the restore's step", TIMEOUT, || {
-            let restore = get(board, &held.restore)?;
-            Ok(restore["Status"]["Step"].is_object().then_some(()))
-        })?;
-        for path in [&held.backup, &held.restore] {
-            let operation = get(board, path)?;
-            ensure!(operation["Status"]["State"] == "running", "not held: {operation}");
-        }
-        Ok(held)
+            backup: path,
+        })
     }
 
-    /// Lets the hook end, and checks that each operation is finished or undone. Returns their endings in words.
+    /// Lets the hook end, and checks that the backup is finished or undone. Returns its ending in words.
     pub fn release(&self, lab: &Lab) -> Result<String> {
         let board = self.board;
         lab::must_become("the end of the hook", TIMEOUT, || exec(board, "rm -f /gate"))?;
         let backup = ending(lab, board, &self.backup)?;
-        let restore = ending(lab, board, &self.restore)?;
-        if restore == "done" {
-            has_page(board, &self.target, self.name)?;
-        } else {
-            until(lab, board, "volume ls -q", |all| !all.contains(&self.target))?;
-        }
-        // Neither operation may have left a claim, or a paused container.
+
+        // The backup may have left neither a claim nor a paused container.
         save_and_restore(board, &format!("{}-after", self.name))?;
-        Ok(format!(
-            "the old daemon's backup: {backup}; its restore: {restore}"
-        ))
+        Ok(format!("the old daemon's backup: {backup}"))
     }
 }
 
