@@ -26,7 +26,12 @@ const FILES: &str = "/db/1 /photos/1 /disk/1 /scans/1 /films/1 /db/cache/1 /phot
 
 #[test]
 fn included_folders_come_back_and_the_rest_is_named() -> Result<()> {
-    let lab = &Lab::up("saved-folders", 1)?;
+    let lab = &Lab::prepare("saved-folders", 1)?;
+    // With the image's rules, the app's folders would become volumes.
+    lab.board(1).use_own_system()?;
+    lab.start_all()?;
+    lab.ready()?;
+
     let (board, top) = (lab.board(1), lab.name().dir().join("srv").display().to_string());
     let on_board = |script: &str| {
         board
