@@ -16,7 +16,7 @@ const CHUNK: usize = 64 << 10;
 
 impl Adapter {
     fn catalog(&self) -> Result<Catalog, Error> {
-        let view = self.backend.manager()?.store().view();
+        let view = self.backend.cluster.manager()?.store().view();
         Ok(Catalog {
             copies: self.backend.app_stores.copies.clone(),
             stores: app_stores::all(&view),
@@ -55,9 +55,9 @@ impl AppStores for Adapter {
     }
 
     async fn refresh_store(&self, store: &str) -> Result<(), Error> {
-        let manager = self.backend.manager()?;
+        let manager = self.backend.cluster.manager()?;
         let store = app_stores::named(&manager.store().view(), store)?;
-        self.backend.fetch_store(manager, store.name);
+        self.backend.app_stores.fetch(manager, store.name);
         Ok(())
     }
 

@@ -13,22 +13,22 @@ use server::backend::backups::{BackupRequest, Backups};
 #[async_trait]
 impl Backups for Adapter {
     async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error> {
-        Box::pin(self.backend.work_on_backups(request)).await
+        Box::pin(self.backend.backups.start_job(request)).await
     }
 
     async fn plan_cluster_restore(
         &self,
         request: RestoreClusterRequest,
     ) -> Result<RestoreClusterPlan, Error> {
-        Box::pin(self.backend.plan_cluster_restore(request)).await
+        Box::pin(self.backend.cluster_restore.plan(request)).await
     }
 
     async fn restore_cluster(&self, request: RestoreClusterRequest) -> Result<OperationId, Error> {
-        Box::pin(self.backend.begin_cluster_restore(request)).await
+        Box::pin(self.backend.cluster_restore.begin(request)).await
     }
 
     fn rejoin(&self, manager: NodeId) {
-        self.backend.rejoin_when_announced(manager);
+        self.backend.cluster_restore.rejoin_when_announced(manager);
     }
 
     async fn serve_repository(

@@ -3,6 +3,8 @@
 use crate::{Adapter, discovery, facts};
 use async_trait::async_trait;
 use controlapi::access;
+use controllers::access::{references, remote};
+use controllers::upkeep::image_checks::check_tag;
 use exec::local::{ContainerList as _, LocalRuntime};
 use model::distribution::Distribution;
 use model::{ClientCredentials, ContextRequest, DiscoverySource};
@@ -20,18 +22,18 @@ impl server::Backend for Adapter {
     async fn facts(&self) -> Facts {
         let mut facts = facts::gather(&self.backend.node, &self.backend.runtime, &self.engine).await;
         facts.image_cleanup = self.backend.image_cleanup;
-        if self.backend.is_worker() {
+        if self.backend.cluster.is_worker() {
             self.add_cluster(&mut facts).await;
         }
         facts
     }
 
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error> {
-        self.backend.references_of_services().await
+        references::of_services(&self.backend.cluster).await
     }
 
     async fn board(&self) -> model::BoardReport {
-        self.backend.check_files().await;
+        self.backend.conditions.check_files().await;
         // Not `block_in_place`: that moves async work to another thread each time, whose stack and heap then grow too.
         let node = self.backend.node.clone();
         let report = tokio::task::spawn_blocking(move || node::report::gather(&node));
@@ -42,7 +44,7 @@ impl server::Backend for Adapter {
     }
 
     async fn device_contacts(&self) -> model::remote::Contacts {
-        Box::pin(self.backend.contacts_of_holder())
+        Box::pin(remote::contacts_of_holder(&self.backend.cluster))
             .await
             .unwrap_or_default()
     }
@@ -78,11 +80,11 @@ impl server::Backend for Adapter {
     }
 
     async fn conditions(&self) -> Vec<model::Condition> {
-        self.backend.all_conditions().await
+        self.backend.conditions.all().await
     }
 
     async fn metrics(&self) -> Result<String, Error> {
-        let conditions = self.backend.all_conditions().await;
+        let conditions = self.backend.conditions.all().await;
         let containers = self.backend.runtime.local().containers().await.ok();
         let text = node::metrics::gather(&self.backend.node, containers.as_deref(), &conditions);
         text.map_err(|error| Error::Internal(format!("gathering metrics: {error}")))
@@ -102,21 +104,21 @@ impl server::Backend for Adapter {
         app: &str,
         settings: management::GitSettings,
     ) -> Result<management::GitCommit, Error> {
-        let view = self.backend.manager()?.merged().await?.view;
+        let view = self.backend.cluster.manager()?.merged().await?.view;
         let settings = controlapi::git_links::complete(&view, app, settings)?;
         Box::pin(controllers::repositories::fetch(&settings)).await
     }
 
     async fn check_image(&self, service: &model::ServiceId) -> Result<(), Error> {
-        let manager = self.backend.manager()?;
+        let manager = self.backend.cluster.manager()?;
         let found = manager.merged().await?.view.service(service).cloned();
         let found = found.ok_or_else(|| Error::not_found(format!("service {service}")))?;
-        self.backend.check_tag(&manager, &found).await;
+        check_tag(self.backend.runtime.images(), &manager, &found).await;
         Ok(())
     }
 
     async fn test_alerts(&self, target: Option<&str>) -> Result<Vec<model::alert::TestResult>, Error> {
-        self.backend.send_test_alerts(target).await
+        self.backend.alerts.send_tests(target).await
     }
 
     fn accepts_certificate(&self, certificate: &str) -> Option<bool> {
@@ -128,6 +130,7 @@ impl server::Backend for Adapter {
     async fn create_context(&self, request: ContextRequest) -> Result<ClientCredentials, Error> {
         let given = self
             .backend
+            .cluster
             .manager()?
             .grant_access(&request.name, request.role, request.days)
             .await
@@ -141,11 +144,11 @@ impl server::Backend for Adapter {
     }
 
     async fn logs(&self, selector: LogSelector, options: LogOptions) -> Result<Stream<LogLine>, Error> {
-        Ok(self.backend.manager()?.logs(selector, options))
+        Ok(self.backend.cluster.manager()?.logs(selector, options))
     }
 
     async fn events(&self, since: Option<Timestamp>) -> Result<(Vec<Event>, Stream<Event>), Error> {
-        self.backend.manager()?;
+        self.backend.cluster.manager()?;
         Ok(self.backend.cluster_events.since(since))
     }
 }

@@ -15,7 +15,7 @@ use server::{Error, Place};
 #[async_trait]
 impl Peers for Adapter {
     async fn place(&self) -> Place {
-        self.backend.place().await
+        self.backend.cluster.place().await
     }
 
     async fn send(
@@ -23,57 +23,57 @@ impl Peers for Adapter {
         to: Target<'_>,
         request: http::Request<Stream<Bytes>>,
     ) -> Result<http::Response<Stream<Bytes>>, Unanswered> {
-        self.backend.send(to, request).await
+        self.backend.cluster.send(to, request).await
     }
 }
 
 #[async_trait]
 impl Cluster for Adapter {
     async fn view(&self) -> Result<PublicView, Error> {
-        self.backend.view().await
+        self.backend.cluster.view().await
     }
 
     async fn submit(&self, request: Request) -> Result<(), Error> {
-        self.backend.submit(request).await
+        self.backend.cluster.submit(request).await
     }
 
     async fn standalone_containers(&self, wanted: Option<&str>) -> Option<Vec<ClusterContainer>> {
-        self.backend.standalone_containers(wanted).await
+        self.backend.cluster.standalone_containers(wanted).await
     }
 
     fn asks_leader(&self) -> bool {
-        self.backend.asks_leader()
+        self.backend.cluster.asks_leader()
     }
 
     async fn wait_for_container(&self, id: &str) {
-        self.backend.wait_for_container(id).await;
+        self.backend.cluster.wait_for_container(id).await;
     }
 
     async fn create_container(&self, container: ServiceRequest) -> Result<Task, Error> {
-        self.backend.create_container(container).await
+        self.backend.cluster.create_container(container).await
     }
 
     async fn discard_containers(&self, services: &[ServiceId]) -> Result<(), Error> {
-        self.backend.discard_containers(services).await
+        self.backend.cluster.discard_containers(services).await
     }
 
     async fn members(&self) -> Result<Vec<Node>, Error> {
-        self.backend.members().await
+        self.backend.cluster.members().await
     }
 
     fn is_me(&self, node: &Node) -> bool {
-        self.backend.is_me(node)
+        self.backend.cluster.is_me(node)
     }
 
     async fn replicated_volumes(&self) -> Vec<ReplicatedVolumeState> {
-        self.backend.replicated_volumes().await
+        self.backend.cluster.replicated_volumes().await
     }
 
     async fn local_volumes(&self) -> Vec<LocalVolume> {
-        self.backend.local_volumes().await
+        self.backend.cluster.local_volumes().await
     }
 
     async fn usual_volume_driver(&self) -> VolumeDriver {
-        self.backend.usual_volume_driver().await
+        self.backend.cluster.usual_volume_driver().await
     }
 }

@@ -92,7 +92,8 @@ impl Diagnostics for Adapter {
                 synchronized: trials::is_clock_synchronized(&Files::below(&node.config.board_root)),
             }),
             Checkup::Paths => {
-                let boards = Box::pin(self.backend.boards_that_are_up()).await;
+                let boards =
+                    Box::pin(controllers::image_sharing::boards_that_are_up(&self.backend.node)).await;
                 // In a task, which removes its packet filter also if the client has left.
                 let trials = tokio::spawn(Box::pin(node::paths::try_all(node, boards))).await;
                 json!(trials.map_err(|error| Error::internal(&error))?)

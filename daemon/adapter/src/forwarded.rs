@@ -5,6 +5,8 @@ use axum::Json;
 use axum::extract::Request;
 use axum::response::{IntoResponse as _, Response};
 use controllers::Backend;
+use controllers::access::references;
+use controllers::image_sharing::names;
 use httpd::{HttpError, body};
 use model::NodeId;
 use server::Error;
@@ -25,11 +27,13 @@ impl ForwardedRequests {
         let (parts, content) = request.into_parts();
         let content = body::read(&parts.headers, content).await?;
         match parts.uri.path() {
-            calls::REFERENCES => Ok(Json(self.backend.references_as_leader().await?).into_response()),
+            calls::REFERENCES => {
+                Ok(Json(references::as_leader(&self.backend.cluster).await?).into_response())
+            }
             calls::IMAGE_NAMES => {
                 let change = serde_json::from_slice(&content);
                 let change = change.map_err(|error| Error::Invalid(format!("invalid JSON: {error}")))?;
-                Ok(Json(self.backend.image_names_as_leader(caller, change).await?).into_response())
+                Ok(Json(names::as_leader(&self.backend.cluster, caller, change).await?).into_response())
             }
             path => Err(Error::Forbidden(format!("{path} is not open to every member"))),
         }
@@ -51,7 +55,7 @@ impl manager::EngineApi for ForwardedRequests {
             let answer = self.handle_for_member(caller, request).await;
             answer.unwrap_or_else(|error| HttpError(error).into_response())
         };
-        let answer = answer_as_leader(&*self.backend, request.map(body::stream), handler).await;
+        let answer = answer_as_leader(&self.backend.cluster, request.map(body::stream), handler).await;
         answer.map(body::incoming)
     }
 
@@ -63,14 +67,20 @@ impl manager::EngineApi for ForwardedRequests {
         if node == self.backend.node.identity.borrow().node_id() {
             return self.answer(request).await;
         }
-        let known = self.backend.manager().map_err(Error::from).and_then(|manager| {
-            let seen = manager.seen();
-            let known = seen.view.node(&node.into()).map(|node| seen.node(node));
-            known.ok_or_else(|| Error::NotFound(format!("node {node:?} not found")))
-        });
+        let known = self
+            .backend
+            .cluster
+            .manager()
+            .map_err(Error::from)
+            .and_then(|manager| {
+                let seen = manager.seen();
+                let known = seen.view.node(&node.into()).map(|node| seen.node(node));
+                known.ok_or_else(|| Error::NotFound(format!("node {node:?} not found")))
+            });
         let answer = match known {
             Ok(node) => self
                 .backend
+                .cluster
                 .send(Target::Node(&node), request)
                 .await
                 .map_err(Error::from),

@@ -2,6 +2,7 @@
 
 use crate::Adapter;
 use async_trait::async_trait;
+use controllers::access::data_disks::describe;
 use model::{DataDisk, DiskAction};
 use server::Error;
 use server::backend::hardware::Hardware;
@@ -22,15 +23,14 @@ impl Hardware for Adapter {
     }
 
     async fn disks(&self) -> Vec<DataDisk> {
-        self.backend.describe_disks(self.backend.disks.list().await).await
+        let disks = self.backend.disks.list().await;
+        describe(&self.backend.node, self.backend.runtime.volumes(), disks).await
     }
 
     async fn change_disk(&self, id: &str, action: DiskAction) -> Result<(), Error> {
         if action == DiskAction::Eject {
-            let disks = self
-                .backend
-                .describe_disks(self.backend.disks.last_seen().await)
-                .await;
+            let disks = self.backend.disks.last_seen().await;
+            let disks = describe(&self.backend.node, self.backend.runtime.volumes(), disks).await;
             let mut volumes = disks
                 .iter()
                 .filter(|disk| disk.is_called(id))

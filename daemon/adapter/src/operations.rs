@@ -12,10 +12,10 @@ use server::backend::operations::Operations;
 #[async_trait]
 impl Operations for Adapter {
     async fn perform(&self, request: StepRequest) -> Result<Stream<StepEvent>, Error> {
-        Ok(Box::pin(self.backend.perform_step(request)?.map(Ok)))
+        Ok(Box::pin(self.backend.steps.perform(request)?.map(Ok)))
     }
 
     async fn volume_changes(&self, volume: &str, has: Stream<Bytes>) -> Result<Stream<Bytes>, Error> {
-        self.backend.send_changes(volume, has).await
+        self.backend.transfers.send_changes(volume, has).await
     }
 }

@@ -87,7 +87,7 @@ impl Swarm for Adapter {
 
     async fn unlock(&self, key: Hidden<String>) -> Result<(), Error> {
         if *self.backend.node.state.borrow() != LocalNodeState::Locked {
-            self.backend.manager()?;
+            self.backend.cluster.manager()?;
             return Err(Error::Conflict("swarm is not locked".to_owned()));
         }
         let key = key

@@ -11,12 +11,13 @@ use server::backend::volumes::VolumeFilter;
 #[async_trait]
 impl server::backend::volumes::Volumes for Adapter {
     async fn list(&self) -> Result<Vec<Volume>, Error> {
-        self.backend.on_disk(|volumes| Ok(volumes.list())).await
+        self.backend.volumes.on_disk(|volumes| Ok(volumes.list())).await
     }
 
     async fn usage(&self) -> Result<Vec<Volume>, Error> {
         let turn = self.measuring.clone().acquire_owned().await;
         self.backend
+            .volumes
             .on_disk(move |volumes| {
                 let usage = volumes.usage();
                 drop(turn);
@@ -26,7 +27,7 @@ impl server::backend::volumes::Volumes for Adapter {
     }
 
     async fn create(&self, new: NewVolume) -> Result<Volume, Error> {
-        if new.driver == REPLICATED && self.backend.is_worker() {
+        if new.driver == REPLICATED && self.backend.cluster.is_worker() {
             return Err(Error::Unavailable(NOT_A_MANAGER.to_owned()));
         }
         if !matches!(new.driver.as_str(), "" | "local") {
@@ -40,17 +41,21 @@ impl server::backend::volumes::Volumes for Adapter {
             labels: new.labels,
             options: new.options,
         };
-        self.backend.on_disk(|volumes| volumes.create(new)).await
+        self.backend.volumes.on_disk(|volumes| volumes.create(new)).await
     }
 
     async fn remove(&self, name: &str, force: bool) -> Result<(), Error> {
         let name = name.to_owned();
         self.backend
+            .volumes
             .on_disk(move |volumes| volumes.remove(&name, force))
             .await
     }
 
     async fn prune(&self, filter: VolumeFilter) -> Result<(Vec<String>, i64), Error> {
-        self.backend.on_disk(move |volumes| volumes.prune(filter)).await
+        self.backend
+            .volumes
+            .on_disk(move |volumes| volumes.prune(filter))
+            .await
     }
 }

@@ -52,11 +52,12 @@ impl Adapter {
     }
 
     async fn ask_for_cluster(&self) -> Result<Option<ClusterInfo>, Error> {
-        if self.backend.is_untrusted().await {
+        if self.backend.cluster.is_untrusted().await {
             return Ok(None);
         }
         let info = self
             .backend
+            .cluster
             .peers()
             .call(Target::Leader, calls::cluster_info())
             .await?;

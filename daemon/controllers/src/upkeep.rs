@@ -2,6 +2,7 @@
 
 pub mod app_stores;
 pub mod cluster_events;
+pub mod conditions;
 pub mod data_disks;
 pub mod hangs;
 pub mod held_volumes;

@@ -79,7 +79,7 @@ pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs,
         };
         let pause = (has_stores || !linked.is_empty()).then_some(MAX_PAUSE);
         match manager.leads() {
-            true if has_stores => backend.poll_stores(&manager),
+            true if has_stores => backend.app_stores.poll(&manager),
             true => {}
             false => linked.clear(),
         }

@@ -8,12 +8,13 @@ use appliance::board::Files;
 use appliance::sensors::Sensors;
 use appliance::{led, status_file, uplink, watchdog};
 use client::ApiClient;
-use controllers::Backend;
+use controllers::image_sharing::boards_that_are_up;
 use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
-    alert_addresses, alerts, app_stores, cluster_events, data_disks, hangs, held_volumes, image_checks,
-    image_cleanup, image_names, images_of_copies, leaderless_alerts, leftover_volumes, memory_pressure,
-    moved_volumes, name_servers, operations, records, releases, remote, time_zone, usage_history,
+    alert_addresses, alerts, app_stores, cluster_events, conditions, data_disks, hangs, held_volumes,
+    image_checks, image_cleanup, image_names, images_of_copies, leaderless_alerts, leftover_volumes,
+    memory_pressure, moved_volumes, name_servers, operations, records, releases, remote, time_zone,
+    usage_history,
 };
 use dataplane::Network;
 use discovery::Discovery;
@@ -82,7 +83,7 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_board("history of the leader",       &[Seconds(3)],                records::copy_from_leader);
     loops.on_board("history of the watchdog",     &[Watchdog],                  records::note_watchdog);
     loops.on_board("history of usage",            &[Seconds(15)],               usage_history::follow);
-    loops.on_board("conditions in files",         &[Seconds(15)],               Backend::check_files_regularly);
+    loops.on_board("conditions in files",         &[Seconds(15)],               conditions::check_files);
     loops.on_board("memory pressure",             &[Seconds(10)],               memory_pressure::follow);
     loops.on_board("hangs",                       &[HungContainers],            hangs::follow);
     loops.on_board("name servers",                &[Seconds(10)],               name_servers::follow);
@@ -138,7 +139,7 @@ fn start_followers(loops: &mut Loops<'_>, config: &Config, parts: Parts) {
     let (node, stop) = (node(), stop());
     tasks.spawn("paths", async move {
         let (boards, copies) = (
-            || backend.boards_that_are_up(),
+            || boards_that_are_up(&backend.node),
             || parts.replicated.awaited_peers(),
         );
         paths::follow(node, parts.network, boards, copies, stop).await;
@@ -166,13 +167,13 @@ fn start_hardware(loops: &mut Loops<'_>, config: &Config) {
         loops.on_board(
             "warnings for the LED",
             &[Input::Seconds(15)],
-            |backend, inputs| backend.follow_warnings(inputs, warnings),
+            |backend, inputs| conditions::follow_warnings(backend, inputs, warnings),
         );
         let inputs = led::Inputs {
             state: followed,
             conditions: node.conditions.subscribe(),
             elsewhere,
-            blinking: backend.blinking(),
+            blinking: backend.blinking.subscribe(),
         };
         let (files, before, stop) = (files.clone(), config.node.run_dir.join("led"), shutdown.clone());
         loops.tasks.spawn_optional(

@@ -113,7 +113,7 @@ fn serve_boards(
     shutdown: &CancellationToken,
     ended: CancellationToken,
 ) -> impl Future<Output = ()> + Send + use<> {
-    let images = ImagesServer::new(controllers::ImagesService(backend.clone()));
+    let images = ImagesServer::new(controllers::image_sharing::ImagesService(backend.clone()));
     let services = manager::services(
         CurrentManager(node.manager.clone()),
         node.standby.clone(),

@@ -33,7 +33,7 @@ async fn record_guesses(mut guesses: mpsc::Receiver<String>, backend: &Arc<Backe
         let board = &backend.node.config.hostname;
         // A kind of its own: the history limits each kind, and the internet must not crowd out the page's entries.
         let entry = HistoryEntry::event(Timestamp::now(), "board", board, "failed-sign-in", message);
-        backend.record(HistoryEntry {
+        backend.history.add(HistoryEntry {
             severity: Some(Severity::Warning),
             ..entry
         });

@@ -84,7 +84,7 @@ impl WebPage {
             state_dir: node.config.state_dir.clone(),
             socket: self.socket.clone(),
             authority: tls.authority.subscribe(),
-            record: Arc::new(move |entry| backend.record(entry)),
+            record: Arc::new(move |entry| backend.history.add(entry)),
         };
         // A configured address answers everybody.
         let household = matches!(self.listen, Listen::Usual).then(|| web::HouseholdSources {

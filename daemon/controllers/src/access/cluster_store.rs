@@ -1,6 +1,6 @@
 //! A board's access to the managers' store.
 
-use crate::Backend;
+use super::{ClusterAccess, replicated_volumes};
 use async_trait::async_trait;
 use containers::volumes::ReplicatedVolumeState;
 use containers::{Cluster, ClusterContainer, matches};
@@ -44,7 +44,7 @@ fn containers_in(seen: &ClusterView, me: &str, wanted: Option<&str>) -> Vec<Clus
 }
 
 #[async_trait]
-impl Cluster for Backend {
+impl Cluster for ClusterAccess {
     async fn view(&self) -> Result<PublicView, Error> {
         let mut cluster = self.manager()?.merged().await?;
         cluster.wrong_clocks = self.wrong_clocks();
@@ -121,7 +121,7 @@ impl Cluster for Backend {
     }
 
     async fn replicated_volumes(&self) -> Vec<ReplicatedVolumeState> {
-        self.known_replicated_volumes().await
+        replicated_volumes::known(self).await
     }
 
     async fn local_volumes(&self) -> Vec<LocalVolume> {

@@ -1,11 +1,13 @@
 //! The manager of this board, and the one that leads.
 
+use super::ClusterAccess;
 use super::peers::Unready;
-use crate::Backend;
 use manager::Manager;
+use model::NodeId;
 use model::errdefs::Reason;
-use node::LocalNodeState;
+use node::{LocalNodeState, neighbours};
 use server::{Error, Place};
+use std::collections::BTreeSet;
 
 /// Swarm's words outside of a cluster.
 const NOT_IN_SWARM: &str = "This node is not a swarm manager. Use \"docker swarm init\" or \"docker swarm join\" to connect this \
@@ -36,7 +38,7 @@ impl From<NoManager> for Error {
     }
 }
 
-impl Backend {
+impl ClusterAccess {
     /// This board's manager.
     ///
     /// # Errors
@@ -67,6 +69,25 @@ impl Backend {
     /// True if this node is a member that is not, and is not to become, a manager.
     pub fn is_worker(&self) -> bool {
         matches!(self.manager(), Err(NoManager::Worker))
+    }
+
+    /// True if this board leads a cluster, and not merely its own store.
+    pub(crate) fn leads_cluster(&self) -> bool {
+        self.is_member() && self.manager().is_ok_and(|manager| manager.leads())
+    }
+
+    /// True if this board is in a cluster, and connected to its leader.
+    pub(crate) fn has_session(&self) -> bool {
+        self.is_member() && self.node.session_state.borrow().connected
+    }
+
+    fn is_member(&self) -> bool {
+        *self.node.state.borrow() == LocalNodeState::Active
+    }
+
+    /// Nodes that announce on the LAN that their clocks may be wrong.
+    pub(crate) fn wrong_clocks(&self) -> BTreeSet<NodeId> {
+        neighbours::wrong_clocks(&self.node.peers.borrow())
     }
 
     /// Where the leader is. During an election this waits for the result.

@@ -1,18 +1,33 @@
-//! What the controllers and the API's adapter both use: the store, the leader, other boards, and this board's volumes and conditions.
+//! What the controllers and the API's adapter both use: the store, the leader, other boards, and this board's
+//! volumes and disks.
 
 mod cluster_store;
-pub(crate) mod conditions;
-mod data_disks;
-pub(crate) mod images_client;
-mod images_server;
+pub mod data_disks;
 mod leader;
-mod needed_images;
 mod peers;
-mod references;
-mod remote;
-mod replicated_volumes;
+pub mod references;
+pub mod remote;
+pub(crate) mod replicated_volumes;
 pub mod updates;
 mod volumes;
 
-pub use images_server::ImagesService;
+pub use self::volumes::VolumeAccess;
 pub use leader::{NOT_A_MANAGER, NoManager};
+
+use ::volumes::Volumes;
+use node::Node;
+use std::sync::Arc;
+
+/// A board's access to the store, the leader and the other boards, whatever the board's role. Cheap to clone.
+#[derive(Clone)]
+pub struct ClusterAccess {
+    pub(crate) node: Arc<Node>,
+    /// Without a leader, a worker knows the replicated volumes by its own copies.
+    volumes: Volumes,
+}
+
+impl ClusterAccess {
+    pub(crate) fn new(node: Arc<Node>, volumes: Volumes) -> Self {
+        Self { node, volumes }
+    }
+}

@@ -2,7 +2,7 @@
 //!
 //! Nodes take requests only from managers. A trusted worker therefore sends all its requests to the leader, which relays them.
 
-use crate::Backend;
+use super::ClusterAccess;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _, stream};
@@ -27,7 +27,7 @@ type Request = http::Request<Stream<Bytes>>;
 type Response = http::Response<Stream<Bytes>>;
 
 #[async_trait]
-impl Peers for Backend {
+impl Peers for ClusterAccess {
     async fn place(&self) -> Place {
         self.find_leader().await
     }
@@ -78,7 +78,7 @@ impl From<Unready> for Error {
     }
 }
 
-impl Backend {
+impl ClusterAccess {
     /// The client for requests to other nodes.
     pub fn peers(&self) -> PeerClient<'_> {
         PeerClient(self)

@@ -1,7 +1,6 @@
 //! Replicated volumes: the store has them, and the leader what their boards report.
 
-use super::leader::NoManager;
-use crate::Backend;
+use super::{ClusterAccess, NoManager};
 use containers::volumes::ReplicatedVolumeState;
 use manager::ClusterView;
 use model::ReplicatedVolume;
@@ -27,68 +26,61 @@ fn volumes_in(seen: &ClusterView) -> Vec<ReplicatedVolumeState> {
     shown.collect()
 }
 
-impl Backend {
-    /// All replicated volumes: as the leader knows them, or without reports while there is no leader. A worker that the leader does not answer knows
-    /// their names.
-    pub(crate) async fn known_replicated_volumes(&self) -> Vec<ReplicatedVolumeState> {
-        let own = self.manager().ok().map(|manager| manager.seen());
-        let is_settled = |seen: &ClusterView| seen.view.volumes().next().is_none();
-        let leads = self.manager().is_ok_and(|manager| manager.leads());
-        if let Some(seen) = own.as_ref().filter(|seen| leads || is_settled(seen)) {
-            return volumes_in(seen);
-        }
-        match self
-            .peers()
-            .call(Target::Leader, calls::replicated_volumes())
-            .await
-        {
-            Ok(all) => all,
-            Err(error) => {
-                tracing::debug!(%error, "the leader does not tell of replicated volumes");
-                let named = || {
-                    let names = self.known_volume_names().into_iter();
-                    names.map(ReplicatedVolumeState::named).collect()
-                };
-                own.as_ref().map_or_else(named, volumes_in)
-            }
-        }
+/// All replicated volumes: as the leader knows them, or without reports while there is no leader. A worker
+/// that gets no answer from the leader knows only their names.
+pub(super) async fn known(cluster: &ClusterAccess) -> Vec<ReplicatedVolumeState> {
+    let own = cluster.manager().ok().map(|manager| manager.seen());
+    let leads = cluster.manager().is_ok_and(|manager| manager.leads());
+    if let Some(seen) = &own
+        && (leads || seen.view.volumes().next().is_none())
+    {
+        return volumes_in(seen);
     }
 
-    /// Names of replicated volumes that this board knows without asking: those that the leader has told it, and those of its copies.
-    fn known_volume_names(&self) -> BTreeSet<String> {
-        let mut names = self.node.session_state.borrow().volume_names.clone();
-        names.extend(self.runtime.volumes().replicated_names());
-        names
+    let peers = cluster.peers();
+    match peers.call(Target::Leader, calls::replicated_volumes()).await {
+        Ok(all) => all,
+        Err(error) => {
+            tracing::debug!(%error, "the leader does not tell of replicated volumes");
+            let named = || {
+                let names = locally_known_names(cluster).into_iter();
+                names.map(ReplicatedVolumeState::named).collect()
+            };
+            own.as_ref().map_or_else(named, volumes_in)
+        }
+    }
+}
+
+/// The names that the leader has sent to this board, and those of the board's copies.
+fn locally_known_names(cluster: &ClusterAccess) -> BTreeSet<String> {
+    let mut names = cluster.node.session_state.borrow().volume_names.clone();
+    names.extend(cluster.volumes.replicated_names());
+    names
+}
+
+/// The names of all replicated volumes, confirmed by the leader; none while the leader does not answer.
+pub(crate) async fn confirmed_names(cluster: &ClusterAccess) -> Option<BTreeSet<String>> {
+    let manager = cluster.manager();
+    let may_ask = match &manager {
+        Err(NoManager::NotInSwarm) => false,
+        Err(NoManager::Worker) => !cluster.is_untrusted().await,
+        Ok(_) | Err(NoManager::NotOpen(_)) => true,
+    };
+    if !may_ask {
+        return Some(locally_known_names(cluster));
     }
 
-    /// Names of all of them, by the leader's word; none while it does not answer.
-    pub(crate) async fn names_of_replicated_volumes(&self) -> Option<BTreeSet<String>> {
-        let manager = self.manager();
-        let may_ask = match &manager {
-            Err(NoManager::NotInSwarm) => false,
-            Err(NoManager::Worker) => !self.is_untrusted().await,
-            Ok(_) | Err(NoManager::NotOpen(_)) => true,
-        };
-        if !may_ask {
-            return Some(self.known_volume_names());
-        }
-        let all = match manager {
-            Ok(manager) if manager.leads() => {
-                let seen = manager.merged().await;
-                seen.map(|seen| volumes_in(&seen))
-            }
-            _ => {
-                self.peers()
-                    .call(Target::Leader, calls::replicated_volumes())
-                    .await
-            }
-        };
-        match all {
-            Ok(all) => Some(all.into_iter().map(|one| one.volume.spec.name).collect()),
-            Err(error) => {
-                tracing::debug!(%error, "the leader does not tell of replicated volumes, retrying");
-                None
-            }
+    let peers = cluster.peers();
+    let all = match manager {
+        Ok(manager) if manager.leads() => manager.merged().await.map(|seen| volumes_in(&seen)),
+        _ => peers.call(Target::Leader, calls::replicated_volumes()).await,
+    };
+
+    match all {
+        Ok(all) => Some(all.into_iter().map(|one| one.volume.spec.name).collect()),
+        Err(error) => {
+            tracing::debug!(%error, "the leader does not tell of replicated volumes, retrying");
+            None
         }
     }
 }

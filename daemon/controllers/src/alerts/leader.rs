@@ -27,7 +27,7 @@ pub(crate) struct Logs {
 
 /// Sends whenever this board leads a quorum.
 pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs) {
-    let mut logs = backend.alert_logs.lock().await;
+    let mut logs = backend.alerts.logs.lock().await;
     let mut status = manager.store().status();
     while status
         .wait_for(|raft| raft.is_leader && raft.quorum)
@@ -62,16 +62,16 @@ async fn lead(backend: &Backend, manager: &Manager, logs: &mut Logs, inputs: &mu
             (dispatcher, *logs) = Default::default();
         }
         tokio::select! {
-        () = inputs.changed() => {}
-                    () = dispatcher.wait(&mut logs.current), if is_on => {}
-                    () = backend.alerts_tested.notified() => dispatcher.retry_now(),
-                }
+            () = inputs.changed() => {}
+            () = dispatcher.wait(&mut logs.current), if is_on => {}
+            () = backend.alerts.tested.notified() => dispatcher.retry_now(),
+        }
     }
 }
 
 fn step(backend: &Backend, manager: &Manager, dispatcher: &mut Dispatcher, logs: &mut Logs) {
     let mut cluster = manager.seen();
-    cluster.wrong_clocks = backend.wrong_clocks();
+    cluster.wrong_clocks = backend.cluster.wrong_clocks();
     let spec = alerts::spec(&cluster.view);
     let seen = match spec.targets.is_empty() {
         true => Observation::default(),

@@ -274,3 +274,44 @@ fn shortfalls(staged: &Staged) -> impl Iterator<Item = String> {
     let lost = lost.map(|path| format!("lost, as the backup is damaged: {path}"));
     problems.map(|problem| format!("not set: {problem}")).chain(lost)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    /// The output of a step whose job has printed these lines.
+    async fn output_of(step: BackupStep, lines: &[Value]) -> Result<StepOutput, Error> {
+        let lines: Vec<_> = lines.iter().map(|line| Ok(line.to_string())).collect();
+        let mut answer = Answer::new(
+            Box::pin(futures::stream::iter(lines)),
+            ("n1".into(), "pi-1"),
+            &step,
+        );
+        answer.next_barrier(&|_| ()).await?;
+        answer.finish()
+    }
+
+    #[tokio::test]
+    async fn only_a_complete_snapshot_counts_as_a_volumes_backup() {
+        let lines = [
+            json!({ "id": "db", "aux": { "Id": "s1" } }),
+            json!({ "id": "photos", "aux": { "Id": "s2", "Problems": ["a.jpg can't be read"] } }),
+            json!({ "id": "music", "error": "the disk is gone" }),
+        ];
+        let save = BackupStep::Save(management::Save::default());
+        let backup = output_of(save, &lines).await.unwrap().backup;
+
+        let snapshots: Vec<_> = backup.volumes.iter().map(|one| one.snapshot.as_deref()).collect();
+        assert_eq!(snapshots, [Some("s1"), None, None]);
+        assert_eq!(backup.failures.len(), 2);
+    }
+
+    #[tokio::test]
+    async fn a_job_that_ends_after_its_progress_is_retried() {
+        let lines = [json!({ "id": "cluster", "progressDetail": { "current": 1, "total": 2 } })];
+
+        let error = output_of(BackupStep::SaveCluster, &lines).await.unwrap_err();
+        assert!(matches!(error, Error::Unavailable(_)), "{error:?}");
+    }
+}

@@ -74,3 +74,47 @@ impl Drop for Participant {
         self.barriers.0.lock().remove(&self.moment);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt as _;
+    use std::pin::pin;
+
+    fn outcome(number: u32, has_changed: bool) -> Barrier {
+        Barrier {
+            number,
+            has_changed,
+            ..Barrier::default()
+        }
+    }
+
+    #[tokio::test]
+    async fn a_board_waits_for_the_release_of_its_own_barrier() {
+        let barriers = Barriers::default();
+        let mut board = barriers.join("night");
+        let (lines, _leader) = Lines::channel();
+        barriers.release("night", outcome(1, false));
+        board.wait(Barrier::default(), &lines).await.unwrap();
+
+        let mut second = pin!(board.wait(Barrier::default(), &lines));
+        barriers.release("another moment", outcome(2, false));
+        assert_eq!(second.as_mut().now_or_never(), None);
+
+        barriers.release("night", outcome(2, true));
+        assert_eq!(second.await, Ok(outcome(2, true)));
+    }
+
+    #[tokio::test]
+    async fn a_board_stops_waiting_when_the_leader_is_gone() {
+        let barriers = Barriers::default();
+        let mut board = barriers.join("night");
+        let (lines, leader) = Lines::channel();
+
+        let mut waiting = pin!(board.wait(Barrier::default(), &lines));
+        assert_eq!(waiting.as_mut().now_or_never(), None);
+
+        drop(leader);
+        assert!(waiting.await.is_err());
+    }
+}

@@ -2,7 +2,7 @@
 
 use super::Repository;
 use super::process::run;
-use crate::Backend;
+use crate::ClusterAccess;
 use crate::lines::Lines;
 use backup::job::Work;
 use backup::{Saved, Saving};
@@ -44,25 +44,23 @@ pub(super) struct SavingCluster {
     repository: Repository,
 }
 
-impl Backend {
-    pub(super) fn saving_cluster(&self, repository: Repository, mut tags: Vec<String>) -> SavingCluster {
-        let seen = self.manager().ok().map(|manager| manager.seen());
-        tags.push(SnapshotTag::Services.with(seen.iter().flat_map(|seen| seen.view.services()).count()));
-        SavingCluster {
-            images: seen
-                .iter()
-                .flat_map(|seen| seen.view.image_names())
-                .map(|name| (**name).clone())
-                .collect(),
+impl SavingCluster {
+    /// Reads the number of services, for the list of backups, and the images' names.
+    pub fn new(cluster: &ClusterAccess, repository: Repository, mut tags: Vec<String>) -> Self {
+        let seen = cluster.manager().ok().map(|manager| manager.seen());
+        let services = seen.iter().flat_map(|seen| seen.view.services());
+        tags.push(SnapshotTag::Services.with(services.count()));
+
+        let names = seen.iter().flat_map(|seen| seen.view.image_names());
+        Self {
+            images: names.map(|name| (**name).clone()).collect(),
             tags,
-            node: self.node.clone(),
-            folder: self.node.config.state_dir.join(FOLDER),
+            node: cluster.node.clone(),
+            folder: cluster.node.config.state_dir.join(FOLDER),
             repository,
         }
     }
-}
 
-impl SavingCluster {
     /// Writes a copy, saves and removes it.
     pub async fn run(self, lines: &Lines) -> Result<(), String> {
         let job = self.repository.job(Work::Save(Saving {
@@ -98,7 +96,7 @@ impl SavingCluster {
 }
 
 /// Removes the copy of a daemon before this one that ended during a backup or a restore.
-pub async fn remove_left_copy(state: &Path) {
+pub(super) async fn remove_left_copy(state: &Path) {
     for folder in [FOLDER, super::disaster_recovery::FOLDER] {
         match tokio::fs::remove_dir_all(state.join(folder)).await {
             Err(error) if error.kind() != ErrorKind::NotFound => {

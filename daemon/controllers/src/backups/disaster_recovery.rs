@@ -6,15 +6,17 @@
 //! ```
 //! Nothing changes before the folder is set aside.
 
-use super::Repository;
 use super::cluster::{FORMATS, IMAGES, empty};
 use super::process::run_quietly;
-use crate::Backend;
+use super::{Places, Repository};
+use crate::operations::remote::room_of;
+use crate::{ClusterAccess, VolumeAccess};
 use backup::Restored;
 use backup::job::Work;
-use backup::place::{Access, Location};
+use backup::place::Location;
 use containers::Cluster as _;
 use controlapi::Request;
+use executor::BackupSlot;
 use fsutil::threads::run_blocking;
 use management::{
     Operation, OperationSpec, Recovery, RestoreCluster, RestoreClusterPlan, RestoreClusterRequest,
@@ -34,6 +36,7 @@ use server::peers::{Target, calls};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
 
@@ -78,22 +81,43 @@ struct SavedCluster {
     warning: Option<String>,
 }
 
-impl Backend {
-    /// Says what [`Self::begin_cluster_restore`] would do.
+/// Restores a whole cluster from its backups, beginning on this board.
+pub struct ClusterRestore {
+    node: Arc<node::Node>,
+    cluster: ClusterAccess,
+    places: Places,
+    volumes: VolumeAccess,
+    slot: BackupSlot,
+}
+
+impl ClusterRestore {
+    pub(crate) fn new(
+        cluster: ClusterAccess,
+        places: Places,
+        volumes: VolumeAccess,
+        slot: BackupSlot,
+    ) -> Self {
+        Self {
+            node: cluster.node.clone(),
+            cluster,
+            places,
+            volumes,
+            slot,
+        }
+    }
+
+    /// Says what [`Self::begin`] would do.
     ///
     /// # Errors
     /// The same as there.
-    pub async fn plan_cluster_restore(
-        &self,
-        request: RestoreClusterRequest,
-    ) -> Result<RestoreClusterPlan, Error> {
+    pub async fn plan(&self, request: RestoreClusterRequest) -> Result<RestoreClusterPlan, Error> {
         if self.running_restore().await.is_some() {
             return Ok(RestoreClusterPlan {
                 notes: vec!["The restore of this cluster is still running.".to_owned()],
                 ..RestoreClusterPlan::default()
             });
         }
-        let _slot = self.backup_slot.try_acquire()?;
+        let _slot = self.slot.try_acquire()?;
         let others = self.others(&request).await;
         let id = OperationId::generate(&mut rand::rng());
         let (prepared, notes) = Box::pin(self.prepare_cluster(&request, &id, &others)).await?;
@@ -103,7 +127,7 @@ impl Backend {
             Prepared::Complete(spec) => (false, spec.rest.is_some_and(|rest| !rest.is_done())),
             Prepared::AskLeader(leader) => {
                 let call = calls::plan_cluster_restore(&self.for_leader(request));
-                return self.peers().call(Target::Node(&leader), call).await;
+                return self.cluster.peers().call(Target::Node(&leader), call).await;
             }
         };
         Ok(RestoreClusterPlan {
@@ -118,22 +142,24 @@ impl Backend {
     ///
     /// # Errors
     /// If the backup can't be used, or the boards lack room. Nothing has changed then.
-    pub async fn begin_cluster_restore(&self, request: RestoreClusterRequest) -> Result<OperationId, Error> {
+    pub async fn begin(&self, request: RestoreClusterRequest) -> Result<OperationId, Error> {
         if let Some(running) = self.running_restore().await {
             return Ok(running);
         }
-        let slot = self.backup_slot.try_acquire()?;
+        let slot = self.slot.try_acquire()?;
         let others = self.others(&request).await;
         let id = OperationId::generate(&mut rand::rng());
         match Box::pin(self.prepare_cluster(&request, &id, &others)).await?.0 {
             Prepared::Replace(manager) => self.replace_store(manager, others, slot).await?,
             Prepared::Complete(spec) => {
                 let spec = Box::new(OperationSpec::RestoreCluster(spec));
-                self.submit(Request::CreateOperation(id.clone(), spec)).await?;
+                self.cluster
+                    .submit(Request::CreateOperation(id.clone(), spec))
+                    .await?;
             }
             Prepared::AskLeader(leader) => {
                 let call = calls::restore_cluster(&self.for_leader(request));
-                return self.peers().call(Target::Node(&leader), call).await;
+                return self.cluster.peers().call(Target::Node(&leader), call).await;
             }
         }
         Ok(id)
@@ -141,8 +167,8 @@ impl Backend {
 
     /// The boards that are to join the restored cluster.
     async fn others(&self, request: &RestoreClusterRequest) -> Vec<Node> {
-        let mut others = self.members().await.unwrap_or_default();
-        others.retain(|node| request.others.contains(&node.id) && !self.is_me(node));
+        let mut others = self.cluster.members().await.unwrap_or_default();
+        others.retain(|node| request.others.contains(&node.id) && !self.cluster.is_me(node));
         others
     }
 
@@ -158,12 +184,19 @@ impl Backend {
             return None;
         }
         let leader = self.node.wait_for_leader().await?;
-        let operations = match self.manager().ok().filter(manager::Manager::leads) {
+        let operations = match self.cluster.manager().ok().filter(manager::Manager::leads) {
             Some(manager) => manager.merged().await.map(|cluster| cluster.operations()),
-            None => self.peers().call(Target::Leader, calls::operations()).await,
+            None => {
+                self.cluster
+                    .peers()
+                    .call(Target::Leader, calls::operations())
+                    .await
+            }
         };
         // An untrusted worker is refused, but its session proves that there is a leader.
-        let operations = operations.ok().or_else(|| self.is_worker().then(Vec::new))?;
+        let operations = operations
+            .ok()
+            .or_else(|| self.cluster.is_worker().then(Vec::new))?;
         Some((leader.as_str().into(), operations))
     }
 
@@ -178,11 +211,11 @@ impl Backend {
     async fn as_restoring_board(&self) -> RestoringBoard {
         let leader = self.ask_leader().await.map(|(leader, _)| leader);
         let state = *self.node.state.borrow();
-        let store = self.manager().ok().map(|manager| manager.seen().view);
-        let is_manager = state == LocalNodeState::Active && !self.is_worker();
+        let store = self.cluster.manager().ok().map(|manager| manager.seen().view);
+        let is_manager = state == LocalNodeState::Active && !self.cluster.is_worker();
         let is_starting = is_manager && store.is_none() && self.node.obstacle().is_none();
         let members = match leader {
-            Some(_) => self.members().await.unwrap_or_default(),
+            Some(_) => self.cluster.members().await.unwrap_or_default(),
             None => Vec::new(),
         };
         let is_member = !matches!(state, LocalNodeState::Inactive | LocalNodeState::Pending);
@@ -208,7 +241,7 @@ impl Backend {
         others: Vec<Node>,
         slot: OwnedMutexGuard<()>,
     ) -> Result<(), Error> {
-        let (state, backend) = (self.node.config.state_dir.clone(), self.shared()?);
+        let state = self.node.config.state_dir.clone();
         let committed = run_blocking(move || {
             let folder = state.join(FOLDER);
             let name = set_aside::put_restored(&state, &folder).map_err(refused);
@@ -216,10 +249,12 @@ impl Backend {
             committed.inspect_err(|_| drop(atomicfile::remove_folder(&folder)))
         });
         committed.await.map_err(Error::internal)??;
+
         // The rest must not depend on the client.
+        let cluster = self.cluster.clone();
         tokio::spawn(async move {
             for node in &others {
-                if let Err(error) = backend
+                if let Err(error) = cluster
                     .peers()
                     .call(Target::Node(node), calls::rejoin(&manager))
                     .await
@@ -278,7 +313,7 @@ impl Backend {
                 Prepared::Replace(saved.manager)
             }
             RecoveryWay::Complete => {
-                let live = self.manager()?.merged().await?;
+                let live = self.cluster.manager()?.merged().await?;
                 let spec = manager::complete_recovery(
                     &live.view,
                     &live.reports,
@@ -307,11 +342,10 @@ impl Backend {
         others: &[Node],
     ) -> Result<SavedCluster, Error> {
         let folder = self.node.config.state_dir.join(FOLDER);
-        let access = Access::read(request.access.reveal()).map_err(Error::Invalid)?;
-        let repository = Repository {
-            place: self.backup_place(&request.repository, access).await?,
-            key: request.key.reveal().clone(),
-        };
+        let repository = self
+            .places
+            .repository(&request.repository, &request.key, &request.access)
+            .await?;
         let all: Vec<Snapshot> = run_quietly(&repository.job(Work::List))
             .await
             .map_err(Error::Invalid)?;
@@ -361,10 +395,10 @@ impl Backend {
         place::REPOSITORY.set(&mut labels, Some(with_board(&request.repository, &input.board)));
         place::ID.set(&mut labels, Some(input.repository.clone()));
         // A manager that has survived knows of holds from after the backup.
-        let held = self
-            .manager()
-            .ok()
-            .and_then(|manager| place::HELD.get(&manager.seen().view.backup_place(BackupPlace::First)?.spec));
+        let held =
+            self.cluster.manager().ok().and_then(|manager| {
+                place::HELD.get(&manager.seen().view.backup_place(BackupPlace::First)?.spec)
+            });
         place::HELD.set(&mut labels, held);
         place::secret(
             BackupPlace::First,
@@ -381,10 +415,10 @@ impl Backend {
         others: &[Node],
         disks: &[String],
     ) -> Result<(), Error> {
-        let mut rooms =
-            BTreeMap::from([(NodeId::from(self.node.id()), self.measure(Vec::new()).await?.room)]);
+        let own = self.volumes.on_disk(|volumes| Ok(volumes.room())).await?;
+        let mut rooms = BTreeMap::from([(NodeId::from(self.node.id()), own)]);
         for node in others {
-            rooms.insert(node.id.clone(), self.room_of(node).await?);
+            rooms.insert(node.id.clone(), room_of(&self.cluster, node).await?);
         }
         let free = size_in_words(rooms.values().copied().fold(0, u64::saturating_add));
         recovery.volumes.retain(|volume| {
@@ -409,7 +443,7 @@ impl Backend {
     pub fn rejoin_when_announced(&self, manager: NodeId) {
         let (mut peers, state) = (self.node.peers.clone(), self.node.config.state_dir.clone());
         // A restore that is typed here meanwhile would make a second manager of the same name.
-        let slot = self.backup_slot.try_acquire().ok();
+        let slot = self.slot.try_acquire().ok();
         tokio::spawn(async move {
             // Boards that started over any earlier could found another cluster together.
             let announced = async {

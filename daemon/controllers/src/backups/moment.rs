@@ -6,10 +6,11 @@
 //! Boards wait for each other at each `┬`. All writers are paused at the fourth, which is the moment.
 
 use super::barriers::Participant;
-use super::hooks::{BEFORE, Hooks};
-use super::pause::Users;
 use super::process::Process;
 use crate::lines::Lines;
+use crate::volume_users::Users;
+use crate::volume_users::hooks::{BEFORE, Hooks};
+use crate::volume_users::pause::{Paused, resume_left};
 use backup::Saved;
 use backup::job::{Order, Standing};
 use serde::de::DeserializeOwned;
@@ -56,7 +57,7 @@ impl Moment<'_> {
         let saved = async {
             let _: Standing = self.process.result("", self.lines).await?;
             self.barrier(false).await?;
-            self.users.resume_left().await;
+            resume_left(self.users).await;
             let (hooks, failures) = tokio::select! {
                 begun = Hooks::begin(self.users, self.volumes) => begun,
                 () = self.lines.closed() => return Err("the client disconnected".to_owned()),
@@ -141,17 +142,15 @@ impl Moment<'_> {
     async fn read_paused(&mut self) -> Result<(Standing, Option<Duration>), String> {
         self.barrier(false).await?;
         let writers = self.users.writers(self.volumes).await?;
-        let (has_writers, paused) = (
-            !writers.to_pause.is_empty(),
-            self.users.pause(writers.to_pause).await?,
-        );
-        let (begun, mut pass) = (
-            Instant::now(),
-            Box::pin(self.pass_at_moment(&writers.live_volumes)),
-        );
+        let has_writers = !writers.to_pause.is_empty();
+        let paused = Paused::begin(self.users, writers.to_pause).await?;
+
+        let begun = Instant::now();
+        let mut pass = Box::pin(self.pass_at_moment(&writers.live_volumes));
         let in_time = timeout(MAX_PAUSE, &mut pass).await;
         paused.resume().await;
         let took = begun.elapsed();
+
         let standing = match in_time {
             Ok(standing) => standing,
             Err(_) => pass.await,

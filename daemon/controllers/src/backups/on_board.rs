@@ -2,24 +2,24 @@
 
 use super::answer::Answer;
 use super::checkpoint::Checkpoint;
-use super::restore::{Goal, Wanted};
-use super::{Repository, requests};
-use crate::Backend;
+use super::restore::{Goal, Restoring, Wanted};
+use super::save::SavingVolumes;
+use super::{Backups, Repository, requests};
 use crate::lines::Lines;
+use crate::volume_users::Held;
 use exec::local::ContainerList as _;
 use executor::StepContext;
 use futures::future::join;
 use httpd::body;
 use management::{BackupStep, Progress, Staging, StagingPass, StepOutput, StepRepository};
 use model::{NodeId, OperationId};
-use runtime::Held;
 use server::Error;
 use server::backend::backups::{BackupAction, BackupRequest};
 use server::peers::calls::MAX_LINE;
 
-impl Backend {
+impl Backups {
     /// Returns once the job has cleaned up, also if the step is cancelled. The caller holds the backup slot.
-    pub(crate) async fn perform_backup_step(
+    pub(crate) async fn perform_step(
         &self,
         context: &StepContext,
         number: u32,
@@ -27,12 +27,12 @@ impl Backend {
         step: &BackupStep,
         repository: &StepRepository,
     ) -> Result<StepOutput, Error> {
-        let board = self.node.config.hostname.as_str();
+        let board = self.hostname();
         context.report(Progress::message(board));
         let (lines, output) = Lines::channel();
         let answer = Answer::new(
             body::lines(output, MAX_LINE),
-            (NodeId::from(self.node.id()), board),
+            (NodeId::from(self.cluster.node.id()), board),
             step,
         );
         let request = requests::for_step(repository, &context.operation, step);
@@ -53,7 +53,7 @@ impl Backend {
         request: BackupRequest,
         lines: Lines,
     ) -> Result<(), Error> {
-        let repository = self.repository(&request).await?;
+        let repository = self.places.of_request(&request).await?;
         // After a reboot the step arrives before containerd answers, and before replicated volumes are mounted.
         let containers = self.runtime.local().containers().await;
         containers.map_err(|error| Error::Unavailable(error.to_string()))?;
@@ -61,8 +61,8 @@ impl Backend {
             return Box::pin(self.run_pass(operation, held, staging, repository, &lines)).await;
         }
         if request.action == BackupAction::Save {
-            let saving = self.saving(request, repository).await?;
-            let checkpoint = Checkpoint::open(&self.node.config.state_dir, operation, number).await;
+            let saving = SavingVolumes::of_request(self, request, repository).await?;
+            let checkpoint = Checkpoint::open(&self.cluster.node.config.state_dir, operation, number).await;
             return Box::pin(saving.run(&lines, Some(checkpoint)))
                 .await
                 .map_err(Error::Invalid);
@@ -70,9 +70,7 @@ impl Backend {
         if let Some(reason) = self.runtime.volumes().mount_obstacle(&request.volume) {
             return Err(Error::Unavailable(reason));
         }
-        let restoring = self
-            .restoring_for(Some(operation.clone()), request, repository)
-            .await?;
+        let restoring = Restoring::of_request(self, Some(operation.clone()), request, repository).await?;
         Box::pin(restoring.run(&lines)).await.map(drop)
     }
 
@@ -98,14 +96,19 @@ impl Backend {
         if wanted.is_empty() && pass == StagingPass::Swap {
             return Err(Error::Unavailable(format!(
                 "{} does not know yet that it has the replicated volumes",
-                self.node.config.hostname
+                self.hostname()
             )));
         }
-        let restoring = self
-            .begin_restoring(Some(operation.clone()), wanted, Goal::Pass(pass), repository)
-            .await?;
+        let restoring = Restoring::begin(
+            self,
+            Some(operation.clone()),
+            wanted,
+            Goal::Pass(pass),
+            repository,
+        )
+        .await?;
         if pass >= StagingPass::Seal {
-            self.hold_users(held, &restoring.pending()).await?;
+            self.users.hold(held, &restoring.pending()).await?;
         }
         Box::pin(restoring.run(lines)).await.map(drop)
     }

@@ -3,8 +3,7 @@
 //! They use the route for backups, whose jobs stop when the connection ends.
 
 use super::answer::Answer;
-use super::requests;
-use crate::Backend;
+use super::{Backups, requests};
 use containers::Cluster as _;
 use controlapi::ClusterView;
 use executor::Reporter;
@@ -27,9 +26,12 @@ fn falls_short(reached: &[Option<Barrier>], answers: &[Answer<'_>], shares: &[(N
     })
 }
 
-impl Backend {
+/// The leader's own backup steps.
+pub(crate) struct LeaderSteps<'a>(pub &'a Backups);
+
+impl LeaderSteps<'_> {
     /// Runs a step's jobs on this board, or on those that the step names.
-    pub(crate) async fn lead_backup_step(
+    pub async fn perform(
         &self,
         cluster: &ClusterView,
         operation: &Operation,
@@ -59,9 +61,9 @@ impl Backend {
             }
             BackupStep::LoadImage(name, snapshot) => {
                 report(Progress::message(format!("image {name}")));
-                let repository = self.repository(&request).await?;
+                let repository = self.0.places.of_request(&request).await?;
                 Box::pin(super::images::load(
-                    self.runtime.images(),
+                    self.0.runtime.images(),
                     &repository,
                     name,
                     snapshot,
@@ -78,13 +80,15 @@ impl Backend {
     }
 
     async fn ask_board(&self, node: Option<&Node>, request: BackupRequest) -> Result<Stream<String>, Error> {
-        if let Some(node) = node.filter(|node| !self.is_me(node)) {
+        if let Some(node) = node.filter(|node| !self.0.cluster.is_me(node)) {
             return self
+                .0
+                .cluster
                 .peers()
                 .call(Target::Node(node), calls::backup_work(&request))
                 .await;
         }
-        let answer = Box::pin(self.work_on_backups(request)).await?;
+        let answer = Box::pin(self.0.start_job(request)).await?;
         Ok(body::lines(answer, calls::MAX_LINE))
     }
 
@@ -95,7 +99,7 @@ impl Backend {
         step: &'a BackupStep,
         report: &(impl Fn(Progress) + Sync),
     ) -> Result<Answer<'a>, Error> {
-        let board = node.map_or(&self.node.config.hostname, |node| &node.description.hostname);
+        let board = node.map_or(self.0.hostname(), |node| node.description.hostname.as_str());
         report(Progress::message(format!(
             "waiting for {board}, which runs one backup job at a time"
         )));

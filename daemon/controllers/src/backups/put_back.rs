@@ -2,8 +2,7 @@
 
 use super::answer::Answer;
 use super::process::Process;
-use super::{Repository, requests};
-use crate::Backend;
+use super::{Backups, Repository, requests};
 use crate::lines::Lines;
 use backup::job::{Job, Work};
 use backup::{Measured, Restored, Reuse, StagedRestore};
@@ -20,7 +19,7 @@ use server::peers::calls::MAX_LINE;
 use std::path::PathBuf;
 use volumes::VolumeFiles;
 
-impl Backend {
+impl Backups {
     /// Returns once the fetched files are in place or removed, also if the step is cancelled. The caller holds the backup slot.
     pub(crate) async fn put_back(
         &self,
@@ -31,7 +30,7 @@ impl Backend {
         context.report(Progress::message(&spec.volume));
         let step = BackupStep::PutBack(spec.clone());
         let request = requests::for_step(repository, &context.operation, &step);
-        let repository = self.repository(&request).await?;
+        let repository = self.places.of_request(&request).await?;
         let volumes = self.runtime.volumes().clone();
         // After a reboot the step arrives before replicated volumes are mounted.
         if let Some(reason) = volumes.mount_obstacle(&spec.volume) {
@@ -71,7 +70,7 @@ impl Backend {
         fetching: impl FnOnce(Lines) -> Fetching,
     ) -> Result<StepOutput, Error> {
         let (lines, output) = Lines::channel();
-        let board = (NodeId::from(self.node.id()), self.node.config.hostname.as_str());
+        let board = (NodeId::from(self.cluster.node.id()), self.hostname());
         let mut answer = Answer::new(body::lines(output, MAX_LINE), board, step);
         let reading = async move {
             let report = |progress: Progress| context.report(progress);

@@ -5,9 +5,8 @@
 //!                                                                  └─ swap at once
 //! ```
 
-use super::Repository;
 use super::process::Process;
-use crate::Backend;
+use super::{Backups, Repository};
 use crate::lines::Lines;
 use backup::job::Work;
 use backup::{Measured, Reuse, Shortage, Staged, StagedRestore, StagingState};
@@ -207,41 +206,32 @@ pub(super) struct Restoring {
     board: String,
 }
 
-impl Backend {
-    /// Checks that the volume of a request can come back.
-    pub(super) async fn restoring(
-        &self,
-        request: BackupRequest,
-        repository: Repository,
-    ) -> Result<Restoring, Error> {
-        let operation = request.operation.clone();
-        self.restoring_for(operation, request, repository).await
-    }
-
-    /// The same for an operation, whose next attempt resumes even if the volume does not wait for its commit.
-    pub(super) async fn restoring_for(
-        &self,
+impl Restoring {
+    /// Checks that the volume of a request can come back. The next attempt of an `operation` resumes, even if
+    /// the volume does not wait for the operation's commit.
+    pub async fn of_request(
+        backups: &Backups,
         operation: Option<OperationId>,
         request: BackupRequest,
         repository: Repository,
-    ) -> Result<Restoring, Error> {
+    ) -> Result<Self, Error> {
         model::check_data_name(&request.volume).map_err(Error::Invalid)?;
         if model::data_name(&request.path).is_none() {
             return Err(Error::Invalid(format!("{} is not a volume", request.path)));
         }
         if request.replace {
-            self.users_of_volumes().refuse(&request.volume).await?;
+            backups.users.refuse(&request.volume).await?;
         }
+
+        let is_replicated = backups
+            .runtime
+            .volumes()
+            .replicated_names()
+            .contains(&request.volume);
         let goal = match request.operation {
             None => Goal::Replace,
             // No settling would put its files in place.
-            Some(_)
-                if self
-                    .runtime
-                    .volumes()
-                    .replicated_names()
-                    .contains(&request.volume) =>
-            {
+            Some(_) if is_replicated => {
                 return Err(Error::Conflict(format!(
                     "{} is a replicated volume now: repeat the restore",
                     request.volume
@@ -249,25 +239,25 @@ impl Backend {
             }
             Some(_) => Goal::Pass(StagingPass::Seal),
         };
+
         let wanted = Wanted {
             subject: [request.snapshot, request.path, request.volume],
             replace: request.replace,
             partial: request.partial,
         };
-        self.begin_restoring(operation, vec![wanted], goal, repository)
-            .await
+        Self::begin(backups, operation, vec![wanted], goal, repository).await
     }
 
     /// Checks that the volumes can come back. The caller holds the backup slot.
-    pub(super) async fn begin_restoring(
-        &self,
+    pub async fn begin(
+        backups: &Backups,
         operation: Option<OperationId>,
         wanted: Vec<Wanted>,
         goal: Goal,
         repository: Repository,
-    ) -> Result<Restoring, Error> {
+    ) -> Result<Self, Error> {
         let mut share = Share {
-            volumes: self.runtime.volumes().clone(),
+            volumes: backups.runtime.volumes().clone(),
             operation,
             goal,
             done: Vec::new(),
@@ -275,15 +265,14 @@ impl Backend {
         };
         let begun = run_blocking(move || share.begin(wanted).map(|()| share));
         let begun = begun.await.map_err(Error::internal)?;
-        Ok(Restoring {
+
+        Ok(Self {
             share: begun.map_err(|error| Error::Conflict(error.to_string()))?,
             repository,
-            board: self.node.config.hostname.clone(),
+            board: backups.hostname().to_owned(),
         })
     }
-}
 
-impl Restoring {
     /// The volumes that are neither sealed nor swapped yet.
     pub fn pending(&self) -> Vec<String> {
         self.share

@@ -1,14 +1,13 @@
 //! Saving this board's volumes.
 
-use super::Repository;
 use super::barriers::Barriers;
 use super::checkpoint::Checkpoint;
 use super::moment::Moment;
-use super::pause::Users;
 use super::process::Process;
 use super::scope::{self, Prepared};
-use crate::Backend;
+use super::{Backups, Repository};
 use crate::lines::Lines;
+use crate::volume_users::Users;
 use backup::Saving;
 use backup::job::Work;
 use exec::local::ContainerList as _;
@@ -32,22 +31,17 @@ pub(super) struct SavingVolumes {
     volumes: volumes::Volumes,
 }
 
-impl Backend {
+impl SavingVolumes {
     /// Finds the volumes that a request means.
-    pub(super) async fn saving(
-        &self,
+    pub async fn of_request(
+        backups: &Backups,
         request: BackupRequest,
         repository: Repository,
-    ) -> Result<SavingVolumes, Error> {
-        let users: Vec<User> = self
-            .runtime
-            .local()
-            .containers()
-            .await?
-            .iter()
-            .filter_map(User::of)
-            .collect();
-        let volumes = self.runtime.volumes().clone();
+    ) -> Result<Self, Error> {
+        let runtime = &backups.runtime;
+        let containers = runtime.local().containers().await?;
+        let users: Vec<User> = containers.iter().filter_map(User::of).collect();
+
         let share = management::Save {
             volumes: request.volumes.clone(),
             apps: request.apps.clone(),
@@ -56,29 +50,24 @@ impl Backend {
             ..management::Save::default()
         };
         let only_apps = !request.moment.is_empty();
+        let volumes = runtime.volumes().clone();
         let grouped = run_blocking(move || {
-            groups(
-                scope::candidates(&volumes, &share.scope),
-                &users,
-                &share,
-                only_apps,
-            )
+            let candidates = scope::candidates(&volumes, &share.scope);
+            groups(candidates, &users, &share, only_apps)
         });
-        let groups = grouped.await.map_err(Error::internal)?;
-        Ok(SavingVolumes {
-            groups,
+
+        Ok(Self {
+            groups: grouped.await.map_err(Error::internal)?,
             request,
             repository,
-            host: self.node.config.hostname.clone(),
-            users: self.users_of_volumes(),
-            barriers: self.barriers.clone(),
-            images: self.runtime.images().clone(),
-            volumes: self.runtime.volumes().clone(),
+            host: backups.hostname().to_owned(),
+            users: backups.users.clone(),
+            barriers: backups.barriers.clone(),
+            images: runtime.images().clone(),
+            volumes: runtime.volumes().clone(),
         })
     }
-}
 
-impl SavingVolumes {
     /// Saves one group after the other. A group that fails does not keep the others from being saved.
     pub async fn run(self, lines: &Lines, mut checkpoint: Option<Checkpoint>) -> Result<(), String> {
         for (index, group) in self.groups.iter().enumerate() {

@@ -1,6 +1,6 @@
 //! Copies a disk's files into a volume. Each file is an upload, so a repeated step goes on where the last one ended.
 
-use crate::Backend;
+use disks::Disks;
 use executor::StepContext;
 use fsutil::file_tree::FileTree;
 use management::{Import, Progress, StepOutput};
@@ -8,7 +8,7 @@ use model::errdefs::Reason;
 use model::{FileChange, FileEntry, FileKind, FileUpload, file_path, size_in_words};
 use server::Error;
 use std::os::unix::fs::FileExt as _;
-use volumes::VolumeFiles;
+use volumes::{VolumeFiles, Volumes};
 
 /// Folders that systems keep on a disk for themselves.
 const OF_SYSTEMS: [&str; 6] = [
@@ -23,25 +23,27 @@ const PIECE: usize = 1 << 20;
 /// The most files that a note names.
 const NAMED: usize = 5;
 
-impl Backend {
-    pub(super) async fn import(&self, context: &StepContext, import: Import) -> Result<StepOutput, Error> {
-        let files = self.runtime.volumes().files(&import.volume).await?;
-        let (disk, context) = (
-            self.disks.read_partition(&import.partition).await?,
-            context.clone(),
-        );
-        files
-            .run(move |files| {
-                Importer {
-                    context: &context,
-                    import: &import,
-                    disk: &disk,
-                    files,
-                }
-                .run()
-            })
-            .await
-    }
+/// Performs the step of an import.
+pub(super) async fn perform(
+    disks: &Disks,
+    volumes: &Volumes,
+    context: &StepContext,
+    import: Import,
+) -> Result<StepOutput, Error> {
+    let files = volumes.files(&import.volume).await?;
+    let disk = disks.read_partition(&import.partition).await?;
+
+    let context = context.clone();
+    let imported = files.run(move |files| {
+        let importer = Importer {
+            context: &context,
+            import: &import,
+            disk: &disk,
+            files,
+        };
+        importer.run()
+    });
+    imported.await
 }
 
 struct Importer<'a> {

@@ -2,14 +2,18 @@
 //!
 //! ```text
 //!  runner: the executor's leader ─┬─ on_leader, backups
-//!                                 └─→ steps: the executor's board ── receive, send, followers, import, system, backups
+//!                                 └─→ steps ── effects: the executor's board ── followers, import, system,
+//!                                                                               transfers, backups
 //! ```
 
+mod effects;
 mod followers;
 mod import;
 mod on_leader;
-mod receive;
+pub(crate) mod remote;
 pub mod runner;
-mod send;
 mod steps;
 mod system;
+
+pub(crate) use effects::Effects;
+pub use steps::BoardSteps;

@@ -1,7 +1,8 @@
 //! This manager as the executor's [`Leader`]: adds the secrets to a step, and takes it to its board.
 
+use super::remote;
 use crate::Backend;
-use crate::backups::repository_of;
+use crate::backups::{LeaderSteps, repository_of};
 use async_trait::async_trait;
 use containers::Cluster as _;
 use executor::{Leader, Reporter, Runner};
@@ -12,7 +13,6 @@ use manager::{Manager, is_swap};
 use model::{Hidden, Node, OperationId};
 use node::loop_inputs::Inputs;
 use server::Error;
-use server::peers::{Target, calls};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -75,7 +75,8 @@ impl Leader for LocalLeader {
         request.registry_auth = login_for(manager, &operation.id, step);
         if let Action::Backup(work) = &step.action {
             if node.is_none() {
-                return Box::pin(backend.lead_backup_step(&cluster, operation, work, reporter)).await;
+                let steps = LeaderSteps(&backend.backups);
+                return Box::pin(steps.perform(&cluster, operation, work, reporter)).await;
             }
             request.repository = Some(repository_of(&cluster, operation, work)?);
         }
@@ -115,28 +116,6 @@ fn login_for(manager: &Manager, operation: &OperationId, step: &Step) -> Option<
     own.find_map(|service| view.login_of(service))
 }
 
-impl Backend {
-    /// The bytes that new volumes may take on another board.
-    pub(crate) async fn room_of(&self, node: &Node) -> Result<u64, Error> {
-        let request = StepRequest::new(
-            OperationId::generate(&mut rand::rng()),
-            0,
-            Action::Measure(Vec::new()),
-        );
-        match Box::pin(ask(self, node, request))
-            .await?
-            .fold(None, async |_, event| event.ok())
-            .await
-        {
-            Some(StepEvent::Done(output)) => Ok(output.room),
-            _ => Err(Error::Unavailable(format!(
-                "{} did not report its free space",
-                node.description.hostname
-            ))),
-        }
-    }
-}
-
 fn unknown_board() -> Error {
     Error::NotFound("the board is not in the cluster".to_owned())
 }
@@ -147,20 +126,8 @@ async fn ask(
     node: &Node,
     request: StepRequest,
 ) -> Result<BoxStream<'static, Result<StepEvent, Error>>, Error> {
-    if backend.is_me(node) {
-        return Ok(backend.perform_step(request)?.map(Ok).boxed());
+    if backend.cluster.is_me(node) {
+        return Ok(backend.steps.perform(request)?.map(Ok).boxed());
     }
-    if request.repository.is_some() && !node.is_trusted() {
-        return Err(Error::Forbidden(node.backup_refusal()));
-    }
-    let call = calls::perform_step(&request);
-    let lines = backend.peers().call(Target::Node(node), call).await?;
-    Ok(tokio_stream::StreamExt::map_while(lines, Result::ok)
-        .map(|line| read_event(&line))
-        .boxed())
-}
-
-fn read_event(line: &str) -> Result<StepEvent, Error> {
-    serde_json::from_str(line)
-        .map_err(|error| Error::Internal(format!("reading a board's report on a step: {error}")))
+    remote::perform(&backend.cluster, node, &request).await
 }

@@ -1,6 +1,6 @@
 //! A board's steps in a system update.
 
-use crate::Backend;
+use crate::ClusterAccess;
 use crate::access::updates::refused;
 use appliance::slots::{self, Received};
 use bytes::Bytes;
@@ -8,6 +8,7 @@ use containers::Cluster as _;
 use executor::StepContext;
 use fsutil::threads::run_blocking;
 use futures::{StreamExt as _, TryStreamExt as _};
+use images::Images;
 use management::{BundlePlaces, Progress, StepOutput, SystemStep};
 use model::{NodeId, size_in_words, url_without_secrets};
 use server::Error;
@@ -26,13 +27,16 @@ fn failure(error: slots::Error) -> Error {
     }
 }
 
-impl Backend {
-    pub(super) async fn perform_system_step(
-        &self,
-        context: &StepContext,
-        step: SystemStep,
-    ) -> Result<StepOutput, Error> {
-        let installer = self.node.installer.clone();
+/// Gets a bundle, and has the board's installer write and try it.
+pub(super) struct SystemUpdate<'a> {
+    pub cluster: &'a ClusterAccess,
+    /// Its registry client downloads the bundle.
+    pub images: &'a Images,
+}
+
+impl SystemUpdate<'_> {
+    pub async fn perform(&self, context: &StepContext, step: SystemStep) -> Result<StepOutput, Error> {
+        let installer = self.cluster.node.installer.clone();
         match step {
             SystemStep::Write(bundle) => {
                 let written = self.write_slot(context, &bundle).await;
@@ -71,7 +75,7 @@ impl Backend {
 
     /// Gets the bundle from the first place that has it.
     async fn obtain(&self, context: &StepContext, bundle: &BundlePlaces) -> Result<Received, Error> {
-        let (installer, me) = (&self.node.installer, NodeId::from(self.node.id()));
+        let (installer, me) = (&self.cluster.node.installer, NodeId::from(self.cluster.node.id()));
         if bundle.holders.contains(&me)
             && let Some(kept) = installer.kept().await.map_err(failure)?
         {
@@ -93,9 +97,15 @@ impl Backend {
     }
 
     async fn copy_bundle(&self, context: &StepContext, holder: &NodeId) -> Result<Received, Error> {
-        let node = self.members().await?.into_iter().find(|node| node.id == *holder);
+        let node = self
+            .cluster
+            .members()
+            .await?
+            .into_iter()
+            .find(|node| node.id == *holder);
         let node = node.ok_or_else(|| Error::not_found(format!("node {holder}")))?;
         let pieces = self
+            .cluster
             .peers()
             .call(Target::Node(&node), calls::kept_bundle())
             .await?;
@@ -106,8 +116,8 @@ impl Backend {
     /// A board without room for the file has RAUC stream the bundle into the slot.
     async fn download_bundle(&self, context: &StepContext, url: &str) -> Result<Received, Error> {
         slots::Source::url(url).map_err(refused)?;
-        let (installer, shown) = (self.node.installer.clone(), url_without_secrets(url));
-        let response = self.runtime.images().registry().download(url).await;
+        let (installer, shown) = (self.cluster.node.installer.clone(), url_without_secrets(url));
+        let response = self.images.registry().download(url).await;
         let response = response
             .map_err(|error| Error::Unavailable(error.to_string().replacen("registry", &shown, 1)))?;
         let (status, size) = (response.status(), response.content_length());
@@ -123,7 +133,13 @@ impl Backend {
             .await
             .map_err(Error::internal)?
         {
-            return self.node.installer.stream(url, None).await.map_err(failure);
+            return self
+                .cluster
+                .node
+                .installer
+                .stream(url, None)
+                .await
+                .map_err(failure);
         }
         let pieces = response
             .bytes_stream()
@@ -149,7 +165,7 @@ impl Backend {
             )));
             piece
         });
-        let received = self.node.installer.receive(size, Box::pin(pieces)).await;
+        let received = self.cluster.node.installer.receive(size, Box::pin(pieces)).await;
         received.map_err(|error| {
             if is_interrupted {
                 Error::Unavailable(error.to_string())

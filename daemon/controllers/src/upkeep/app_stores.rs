@@ -28,42 +28,45 @@ pub struct AppStores {
     pub fetches: Fetches,
     /// Admits one change of the copies at a time.
     turn: Mutex<()>,
+    node: Arc<node::Node>,
 }
 
 impl AppStores {
-    pub(crate) fn new(config: &node::settings::Config) -> Self {
+    pub(crate) fn new(node: Arc<node::Node>) -> Self {
         Self {
-            copies: Copies::new(&config.node.state_dir, &config.node.board_root),
+            copies: Copies::new(&node.config.state_dir, &node.config.board_root),
             fetches: Fetches::default(),
             turn: Mutex::default(),
+            node,
         }
     }
-}
 
-impl Backend {
     /// On the leader, starts the fetches that are due.
-    pub fn poll_stores(&self, manager: &Manager) {
+    pub fn poll(self: &Arc<Self>, manager: &Manager) {
         for store in app_stores::all(&manager.store().view()) {
-            if self.app_stores.fetches.is_due(&store.name, Instant::now()) {
-                self.fetch_store(manager.clone(), store.name);
+            if self.fetches.is_due(&store.name, Instant::now()) {
+                self.fetch(manager.clone(), store.name);
             }
         }
     }
 
     /// On the leader, starts to fetch a store.
-    pub fn fetch_store(&self, manager: Manager, name: String) {
-        let Ok(backend) = self.shared() else { return };
-        let fetch = self.app_stores.fetches.begin(&name);
+    pub fn fetch(self: &Arc<Self>, manager: Manager, name: String) {
+        let stores = self.clone();
+        let fetch = self.fetches.begin(&name);
         let mut managers = self.node.manager.clone();
         managers.mark_unchanged();
+
         tokio::spawn(async move {
-            let stores = &backend.app_stores;
             let error = tokio::select! {
-                fetched = Box::pin(fetch_and_note(stores, &manager, &name, &fetch)) => fetched.err().map(|error| error.to_string()),
+                fetched = Box::pin(fetch_and_note(&stores, &manager, &name, &fetch)) => {
+                    fetched.err().map(|error| error.to_string())
+                }
                 () = fetch.superseded.cancelled() => return,
                 // The task must not keep an ended manager's store open.
                 _ = managers.changed() => Some("the manager stopped during the fetch".to_owned()),
             };
+
             if let Some(error) = &error {
                 tracing::warn!(store = %name, ?error, "failed to fetch an app store");
             }
@@ -133,9 +136,11 @@ async fn reconcile(backend: &Backend, manager: &Manager, last_wanted: &mut Vec<S
 }
 
 async fn take_from_managers(backend: &Backend, revision: &str) -> bool {
-    let mut others = backend.members().await.unwrap_or_default();
+    let mut others = backend.cluster.members().await.unwrap_or_default();
     others.retain(|node| {
-        node.spec.role == NodeRole::Manager && node.status.state != NodeState::Down && !backend.is_me(node)
+        node.spec.role == NodeRole::Manager
+            && node.status.state != NodeState::Down
+            && !backend.cluster.is_me(node)
     });
     for node in &others {
         match timeout(TRANSFER_TIMEOUT, Box::pin(take_from(backend, node, revision))).await {
@@ -150,6 +155,7 @@ async fn take_from_managers(backend: &Backend, revision: &str) -> bool {
 
 async fn take_from(backend: &Backend, node: &Node, revision: &str) -> Result<String, Error> {
     let bytes = backend
+        .cluster
         .peers()
         .call(Target::Node(node), calls::store_copy(revision))
         .await?;

@@ -22,7 +22,7 @@ pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs)
     loop {
         inputs.changed().await;
         let seen = manager.seen();
-        let (events, leads) = (events::between(&known, &seen), backend.leads_cluster());
+        let (events, leads) = (events::between(&known, &seen), backend.cluster.leads_cluster());
         let authors = manager.take_authors(&seen.view);
         if leads {
             let board = &backend.node.config.hostname;

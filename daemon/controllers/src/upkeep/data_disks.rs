@@ -2,6 +2,7 @@
 //! that reads it. None of them polls on a board without data disks.
 
 use crate::Backend;
+use crate::access::data_disks::describe;
 use appliance::conditions::Source;
 use containers::Cluster as _;
 use exec::local::ContainerList as _;
@@ -57,7 +58,8 @@ pub async fn link_volumes(backend: Arc<Backend>, mut inputs: Inputs) {
 /// Reports the disks' conditions.
 pub async fn report(backend: Arc<Backend>, mut inputs: Inputs) {
     loop {
-        let disks = backend.describe_disks(backend.disks.last_seen().await).await;
+        let disks = backend.disks.last_seen().await;
+        let disks = describe(&backend.node, backend.runtime.volumes(), disks).await;
         let board = &backend.node.config.hostname;
         let conflict = |(disk, volume): &(String, String)| {
             let message = format!(
@@ -183,7 +185,10 @@ pub async fn recognize(backend: Arc<Backend>, mut inputs: Inputs) {
             delay.reset();
             continue;
         }
-        let (volumes, places) = (backend.local_volumes().await, backup_locations(&backend).await);
+        let (volumes, places) = (
+            backend.cluster.local_volumes().await,
+            backup_locations(&backend).await,
+        );
         let elsewhere = disks_elsewhere(&backend).await;
         backend
             .disks
@@ -196,9 +201,10 @@ pub async fn recognize(backend: Arc<Backend>, mut inputs: Inputs) {
 async fn backup_locations(backend: &Backend) -> Vec<String> {
     let mut locations = Vec::new();
     for place in BackupPlace::ALL {
-        let secret = match backend.manager() {
+        let secret = match backend.cluster.manager() {
             Ok(manager) => manager.seen().view.backup_place(place).cloned(),
             Err(_) => backend
+                .cluster
                 .peers()
                 .call(Target::Leader, calls::backup_place(place))
                 .await
@@ -231,7 +237,7 @@ pub async fn forget_moved(backend: Arc<Backend>, mut inputs: Inputs) {
 
 /// The disks of the trusted boards that answer.
 async fn disks_elsewhere(backend: &Backend) -> Vec<DataDisk> {
-    let peers = backend.peers();
+    let peers = backend.cluster.peers();
     let answers = peers
         .call_all(Node::is_trusted, calls::disks(), SEARCH_INTERVAL)
         .await;

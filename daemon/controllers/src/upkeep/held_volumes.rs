@@ -1,6 +1,7 @@
 //! Volumes that containers wait for after a power cut, until a manager has said which ones are replicated.
 
 use crate::Backend;
+use crate::access::replicated_volumes;
 use node::loop_inputs::Inputs;
 use node::{LocalNodeState, Node};
 use std::sync::Arc;
@@ -14,7 +15,7 @@ pub async fn release(backend: Arc<Backend>, mut inputs: Inputs) {
     while !is_decided(&backend.node) {
         inputs.changed().await;
     }
-    let ask = || backend.names_of_replicated_volumes();
+    let ask = || replicated_volumes::confirmed_names(&backend.cluster);
     volumes.release_held(ask).await;
 }
 

@@ -1,6 +1,7 @@
 //! Images that nobody needs go by themselves when the data partition gets full.
 
 use crate::Backend;
+use crate::access::references;
 use appliance::board::Space;
 use exec::local::ContainerList as _;
 use images::NeededImages;
@@ -29,7 +30,7 @@ async fn look(backend: &Backend, limit: u8) -> Result<(), String> {
     if !space.is_above(limit) {
         return Ok(());
     }
-    let references = backend.references_of_services().await;
+    let references = references::of_services(&backend.cluster).await;
     let references = references.map_err(|error| error.to_string())?;
     let containers = backend.runtime.local().containers().await;
     let containers = containers.map_err(|error| error.to_string())?;

@@ -2,6 +2,7 @@
 //! services start here at once, even if no registry has their images.
 
 use crate::Backend;
+use crate::image_sharing::needed_images;
 use appliance::board::Space;
 use images::PullAttempts;
 use node::loop_inputs::Inputs;
@@ -29,7 +30,7 @@ async fn look(backend: &Backend, attempts: &mut PullAttempts) {
         return;
     }
     // Without an answer from a manager, nothing changes.
-    let Ok(Ok(needed)) = tokio::time::timeout(TIMEOUT, backend.needed_images()).await else {
+    let Ok(Ok(needed)) = tokio::time::timeout(TIMEOUT, needed_images(&backend.node)).await else {
         return;
     };
     let names = needed.of_copies;

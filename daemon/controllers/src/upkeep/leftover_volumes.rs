@@ -1,6 +1,7 @@
 //! Removes anonymous volumes of removed tasks: the surplus of crash loops at once, the others when the data partition is nearly full.
 
 use crate::Backend;
+use crate::access::references;
 use appliance::board::Space;
 use node::loop_inputs::Inputs;
 use server::Error;
@@ -29,13 +30,15 @@ pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs) {
 async fn clean_up(backend: &Backend) -> Result<bool, Error> {
     let folder = backend.node.config.state_dir.clone();
     let data = folder.clone();
-    let found = backend.on_disk(move |volumes| Ok((volumes.leftovers(), is_nearly_full(&data))));
+    let found = backend
+        .volumes
+        .on_disk(move |volumes| Ok((volumes.leftovers(), is_nearly_full(&data))));
     let (leftovers, is_full) = found.await?;
     if leftovers.is_empty() || !is_full && surplus(&leftovers).is_empty() {
         return Ok(!leftovers.is_empty());
     }
-    let references = backend.references_of_services().await?;
-    let removed = backend.on_disk(move |volumes| {
+    let references = references::of_services(&backend.cluster).await?;
+    let removed = backend.volumes.on_disk(move |volumes| {
         remove(&volumes, leftovers, &references, &folder);
         Ok(true)
     });

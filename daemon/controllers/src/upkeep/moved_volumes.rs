@@ -15,7 +15,7 @@ pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs, shutdown: Cancell
     loop {
         let settled = async {
             inputs.changed().await;
-            backend.settle_orphans().await;
+            backend.steps.settle_orphans().await;
         };
         if shutdown.run_until_cancelled(settled).await.is_none() {
             return;

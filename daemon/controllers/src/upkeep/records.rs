@@ -8,7 +8,6 @@ use exec::local::LocalRuntime;
 use futures::StreamExt as _;
 use history::{ConditionTracker, Ending};
 use model::{HistoryEntry, Timestamp};
-use node::LocalNodeState;
 use node::loop_inputs::Inputs;
 use server::peers::{Target, calls};
 use std::sync::Arc;
@@ -21,26 +20,6 @@ const COPY_TIMEOUT: Duration = Duration::from_secs(15);
 const REFUSAL_PAUSE: Duration = Duration::from_secs(60);
 /// With fewer managers, workers keep copies too.
 const ENOUGH_MANAGERS: usize = 3;
-
-impl Backend {
-    /// Adds an entry to this board's history.
-    pub fn record(&self, entry: HistoryEntry) {
-        self.history.add(entry);
-    }
-
-    /// True if this board leads a cluster, and not merely its own store.
-    pub(super) fn leads_cluster(&self) -> bool {
-        self.is_member() && self.manager().is_ok_and(|manager| manager.leads())
-    }
-
-    fn is_member(&self) -> bool {
-        *self.node.state.borrow() == LocalNodeState::Active
-    }
-
-    fn has_session(&self) -> bool {
-        self.is_member() && self.node.session_state.borrow().connected
-    }
-}
 
 /// Records when conditions begin and end.
 pub async fn note_conditions(backend: Arc<Backend>, mut inputs: Inputs) {
@@ -55,17 +34,22 @@ pub async fn note_conditions(backend: Arc<Backend>, mut inputs: Inputs) {
             history.open_conditions(false),
             node::report::conditions(&backend.node),
         );
-        if backend.has_session() {
+        if backend.cluster.has_session() {
             own.retain(|condition| open.iter().any(|begin| begin.kind == condition.kind.as_str()));
         }
         for entry in of_board.look(open, &own, Timestamp::now()) {
             history.add(entry);
         }
-        let Some(manager) = backend.manager().ok().filter(|_| backend.leads_cluster()) else {
+        let Some(manager) = backend
+            .cluster
+            .manager()
+            .ok()
+            .filter(|_| backend.cluster.leads_cluster())
+        else {
             of_cluster = ConditionTracker::default();
             continue;
         };
-        let all = backend.conditions_as_leader(&manager);
+        let all = backend.conditions.as_leader(&manager);
         for entry in of_cluster.look(history.open_conditions(true), &all, Timestamp::now()) {
             history.add(HistoryEntry {
                 shared: true,
@@ -81,11 +65,16 @@ pub async fn copy_from_leader(backend: Arc<Backend>, mut inputs: Inputs) {
     loop {
         inputs.changed().await;
         let managers = backend.node.session_state.borrow().managers.len();
-        let keeps_copy = !backend.is_worker() || managers < ENOUGH_MANAGERS;
-        if !keeps_copy || !backend.has_session() || backend.leads_cluster() || !backend.history.is_loaded() {
+        let keeps_copy = !backend.cluster.is_worker() || managers < ENOUGH_MANAGERS;
+        if !keeps_copy
+            || !backend.cluster.has_session()
+            || backend.cluster.leads_cluster()
+            || !backend.history.is_loaded()
+        {
             continue;
         }
         let asked = backend
+            .cluster
             .peers()
             .call(Target::Leader, calls::shared_history(&after));
         match timeout(COPY_TIMEOUT, Box::pin(asked)).await {
@@ -93,7 +82,7 @@ pub async fn copy_from_leader(backend: Arc<Backend>, mut inputs: Inputs) {
                 after = page.entries.last().map_or(after, |last| last.id.clone());
                 backend.history.copy(page.entries);
             }
-            Ok(Err(error)) if error.status() < 500 || backend.is_untrusted().await => {
+            Ok(Err(error)) if error.status() < 500 || backend.cluster.is_untrusted().await => {
                 sleep(REFUSAL_PAUSE).await
             }
             _ => {}

@@ -34,7 +34,7 @@ pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs)
 }
 
 async fn ask(backend: &Backend, board: &Node, url: &str) -> Result<BundleManifest, String> {
-    let found = match backend.is_me(board) {
+    let found = match backend.cluster.is_me(board) {
         true => backend
             .node
             .installer
@@ -44,6 +44,7 @@ async fn ask(backend: &Backend, board: &Node, url: &str) -> Result<BundleManifes
             .map_err(refused),
         false => {
             backend
+                .cluster
                 .peers()
                 .call(Target::Node(board), calls::bundle_manifest(url))
                 .await

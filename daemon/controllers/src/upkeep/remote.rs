@@ -1,6 +1,7 @@
 //! On the leader, records the devices' contacts, and keeps the public name's address current at the DNS provider.
 
 use crate::Backend;
+use crate::access::remote::contacts_of_holder;
 use controlapi::Request;
 use controlapi::remote::{self, DynamicDns, RemoteChange};
 use manager::Manager;
@@ -25,7 +26,9 @@ pub async fn note_contacts(backend: Arc<Backend>, manager: Manager, mut inputs: 
         let has_devices = !remote::devices(&manager.store().view()).is_empty();
         inputs.changed_or(has_devices.then_some(CONTACTS_INTERVAL)).await;
         if has_devices && manager.leads() {
-            let contacts = Box::pin(backend.contacts_of_holder()).await.unwrap_or_default();
+            let contacts = Box::pin(contacts_of_holder(&backend.cluster))
+                .await
+                .unwrap_or_default();
             record(&manager, RemoteChange::Contacts(contacts)).await;
         }
     }

@@ -27,7 +27,7 @@ pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs) {
         inputs.changed().await;
         let now = Timestamp::now();
         let step = Some(Period::Day.step_of(now));
-        let has_store = backend.manager().is_ok() || backend.node.standby.borrow().is_some();
+        let has_store = backend.cluster.manager().is_ok() || backend.node.standby.borrow().is_some();
         if step == recorded || !has_store {
             continue;
         }
@@ -49,16 +49,17 @@ pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs) {
 }
 
 async fn current(backend: &Backend) -> Result<ClusterUsage, Error> {
-    if let Some(manager) = backend.manager().ok().filter(|manager| manager.leads()) {
+    if let Some(manager) = backend.cluster.manager().ok().filter(|manager| manager.leads()) {
         return Ok(manager.seen().usage());
     }
-    backend.peers().call(Target::Leader, calls::usage()).await
+    backend.cluster.peers().call(Target::Leader, calls::usage()).await
 }
 
 /// Degrees Celsius by host name. Sessions don't carry temperatures, so each board is asked.
 async fn temperatures(backend: &Backend, usage: &ClusterUsage) -> BTreeMap<String, f64> {
     let is_listed = |node: &Node| usage.boards.iter().any(|board| board.id == node.id);
     let reports = backend
+        .cluster
         .peers()
         .call_all(is_listed, calls::board_report(), TIMEOUT)
         .await;

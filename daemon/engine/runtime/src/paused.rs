@@ -18,7 +18,7 @@ pub struct PausedNote(PathBuf);
 
 impl PausedNote {
     /// The note in the folder of what goes with a reboot. It need not be there.
-    pub(crate) fn new(run_dir: &Path) -> Self {
+    pub fn new(run_dir: &Path) -> Self {
         Self(run_dir.join(FILE))
     }
 

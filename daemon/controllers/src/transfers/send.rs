@@ -1,6 +1,6 @@
 //! The files of volumes that leave this board.
 
-use crate::Backend;
+use super::{THREAD_TIMEOUT, Transfers};
 use backup::copy::{Known, send};
 use bytes::Bytes;
 use httpd::body::whole;
@@ -8,7 +8,6 @@ use management::StepOutput;
 use server::Error;
 use server::backend::Stream;
 use std::io::{BufWriter, Error as IoError, Write};
-use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
@@ -20,13 +19,11 @@ const MAX_LIST: usize = 256 << 20;
 const QUEUE: usize = 4;
 /// Size of such a piece, in bytes.
 const CHUNK_SIZE: usize = 256 << 10;
-/// The timeout for getting a copy thread.
-pub(super) const THREAD_TIMEOUT: Duration = Duration::from_secs(10);
 
-impl Backend {
+impl Transfers {
     /// Adds up the room that volumes take.
     pub(crate) async fn measure(&self, names: Vec<String>) -> Result<StepOutput, Error> {
-        self.on_disk(move |volumes| {
+        let measured = self.volumes.on_disk(move |volumes| {
             let mut output = StepOutput {
                 room: volumes.room(),
                 memory: available_memory().unwrap_or_default(),
@@ -38,18 +35,8 @@ impl Backend {
                 output.labels.extend(volume.labels.unwrap_or_default());
             }
             Ok(output)
-        })
-        .await
-    }
-
-    /// Removes volumes. The step is retried while containers still have them.
-    pub(super) async fn remove_volumes(&self, names: Vec<String>) -> Result<StepOutput, Error> {
-        let removed = self
-            .on_disk(move |volumes| names.iter().try_for_each(|name| volumes.remove(name, true)))
-            .await;
-        removed
-            .map(|()| StepOutput::default())
-            .map_err(|error| Error::Unavailable(error.to_string()))
+        });
+        measured.await
     }
 
     /// Sends what has changed in a volume since another board got what it `has`.
@@ -57,18 +44,22 @@ impl Backend {
         model::check_volume_name(volume).map_err(Error::Invalid)?;
         let has = whole(has, MAX_LIST).await?;
         let known = Known::from_bytes(&has).map_err(|error| Error::Invalid(error.to_string()))?;
+
         let name = volume.to_owned();
-        let folder = self.on_disk(move |volumes| volumes.source_folder(&name)).await?;
+        let folder = self
+            .volumes
+            .on_disk(move |volumes| volumes.source_folder(&name))
+            .await?;
+
+        let thread = self.threads.acquire(THREAD_TIMEOUT).await;
+        let thread = thread.map_err(|error| Error::Unavailable(error.to_string()))?;
         let (out, pieces) = mpsc::channel(QUEUE);
-        let thread = self.transfer_threads.acquire(THREAD_TIMEOUT).await;
-        thread
-            .map_err(|error| Error::Unavailable(error.to_string()))?
-            .spawn(move || {
-                let mut out = BufWriter::with_capacity(CHUNK_SIZE, Pieces(out));
-                if let Err(error) = send(&folder, &ENTRIES.map(str::to_owned), &known, &mut out) {
-                    tracing::info!(%error, "sending a volume to another board failed");
-                }
-            })?;
+        thread.spawn(move || {
+            let mut out = BufWriter::with_capacity(CHUNK_SIZE, Pieces(out));
+            if let Err(error) = send(&folder, &ENTRIES.map(str::to_owned), &known, &mut out) {
+                tracing::info!(%error, "sending a volume to another board failed");
+            }
+        })?;
         Ok(Box::pin(ReceiverStream::new(pieces)))
     }
 }

@@ -1,7 +1,7 @@
-//! Answers to other boards about images (`Images` in the rpc crate's proto file). Every member may have every image: tasks may be sent to any of them.
+//! Answers to other boards about images. Every member may have every image: tasks may be sent to any of them.
 
-use super::images_client::boards_of;
-use super::needed_images::needed_by;
+use super::boards::boards_of;
+use super::needed::needed_by;
 use crate::Backend;
 use exec::Error;
 use futures::StreamExt as _;

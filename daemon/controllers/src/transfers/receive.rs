@@ -1,20 +1,18 @@
 //! The files of volumes that come to this board, or into a replicated volume.
 
-use super::send::THREAD_TIMEOUT;
-use crate::Backend;
+use super::{THREAD_TIMEOUT, Transfers, Unsettled};
 use appliance::board::Space;
 use backup::Report;
 use backup::copy::{Known, Received, receive};
 use bytes::Bytes;
-use containers::Cluster as _;
 use executor::StepContext;
 use fsutil::threads::ThreadPool;
 use futures::StreamExt as _;
 use httpd::body::once;
 use management::{Progress, StepOutput, Transfer};
+use model::OperationId;
 use server::Error;
 use server::backend::Stream;
-use server::peers::{Target, calls};
 use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,7 +21,7 @@ use volumes::move_decisions::{check_name, check_room, copy_again_at_rest, copy_a
 use volumes::{Side, VolumeError, Volumes};
 
 /// The most bytes that are copied anew while programs are stopped.
-const MAX_COPY_AT_REST: u64 = 2_000_000_000;
+pub(super) const MAX_COPY_AT_REST: u64 = 2_000_000_000;
 
 /// The copy of a volume before it is put in place. A restart of the daemon removes its folder.
 pub(super) struct Staged {
@@ -32,92 +30,101 @@ pub(super) struct Staged {
     known: Known,
 }
 
-impl Backend {
+impl Transfers {
     /// Copies volumes while programs write to them, until little is left.
-    pub(super) async fn copy_in_use(
+    pub(crate) async fn copy_in_use(
         &self,
         context: &StepContext,
-        staged: &mut Vec<Staged>,
+        unsettled: &mut Unsettled,
         transfer: &Transfer,
     ) -> Result<StepOutput, Error> {
+        let staged = &mut unsettled.staged;
         self.stage(staged, transfer).await?;
-        let (mut output, mut copies) = (StepOutput::default(), 1);
-        while copy_again_in_use(
-            copies,
-            self.copy_all(context, staged, transfer, &mut output).await?.bytes,
-        ) {
-            copies += 1;
+
+        let mut output = StepOutput::default();
+        for copies in 1.. {
+            let received = self.copy_all(context, staged, transfer, &mut output).await?;
+            if !copy_again_in_use(copies, received.bytes) {
+                break;
+            }
         }
         Ok(output)
     }
 
     /// Copies the last changes of volumes that nothing uses any more, and puts the copies in place.
-    pub(super) async fn copy_at_rest(
+    pub(crate) async fn copy_at_rest(
         &self,
         context: &StepContext,
-        staged: &mut Vec<Staged>,
+        unsettled: &mut Unsettled,
         transfer: &Transfer,
     ) -> Result<StepOutput, Error> {
-        let (id, mut output) = (context.operation.clone(), StepOutput::default());
-        match self
-            .runtime
-            .volumes()
-            .journals()
-            .get(&id)
-            .map(|journal| &journal.side)
-        {
-            Some(Side::Arriving { is_complete: true }) => return Ok(output),
-            // The daemon ended while it put them in place.
+        let id = &context.operation;
+        let journal = self.volumes.direct().journals().remove(id);
+        match journal.map(|journal| journal.side) {
+            Some(Side::Arriving { is_complete: true }) => return Ok(StepOutput::default()),
+            // The daemon ended while it put the copies in place.
             Some(Side::Arriving { is_complete: false }) => {
-                drop(self.settle(&id, &mut Vec::new(), false).await?)
+                self.settle_volumes(id, &mut Vec::new(), false).await?;
             }
             _ => {}
         }
+
         // Within a board, the files may be in their new place already.
-        if staged.is_empty()
-            && transfer.from != model::NodeId::from(self.node.id())
-            && transfer.bytes > MAX_COPY_AT_REST
-        {
+        let staged = &mut unsettled.staged;
+        if staged.is_empty() && transfer.from != self.boards.own_id() && transfer.bytes > MAX_COPY_AT_REST {
             return Err(Error::Conflict(format!(
-                "{} has restarted and lost its copy, and copying again would keep the programs stopped: repeat the move",
-                self.node.config.hostname
+                "{} has restarted and lost its copy, and copying again would keep the programs stopped: repeat \
+                 the move",
+                self.hostname
             )));
         }
         self.stage(staged, transfer).await?;
+
+        let mut output = StepOutput::default();
         for copies in 1.. {
-            let changed = self
-                .copy_all(context, staged, transfer, &mut output)
-                .await?
-                .changed;
-            if !copy_again_at_rest(copies, changed).map_err(|error| Error::Conflict(error.to_string()))? {
+            let received = self.copy_all(context, staged, transfer, &mut output).await?;
+            let again = copy_again_at_rest(copies, received.changed);
+            if !again.map_err(|error| Error::Conflict(error.to_string()))? {
                 break;
             }
         }
+
+        self.put_in_place(id.clone(), staged, transfer).await?;
+        staged.clear();
+        Ok(output)
+    }
+
+    async fn put_in_place(
+        &self,
+        id: OperationId,
+        staged: &[Staged],
+        transfer: &Transfer,
+    ) -> Result<(), Error> {
         let folders: Vec<_> = staged
             .iter()
             .map(|one| (one.name.clone(), one.folder.clone()))
             .collect();
-        let (into, board) = (transfer.into.clone(), self.node.config.hostname.clone());
+        let into = transfer.into.clone();
+        let board = self.hostname.clone();
         let is_within_board = self.is_within_board(transfer);
-        self.on_disk(move |volumes| match &into {
+
+        let placed = self.volumes.on_disk(move |volumes| match &into {
             None if is_within_board => volumes.switch_disks(&folders),
+            None => volumes.install(&id, &folders, &board),
             Some(into) => folders
                 .iter()
                 .try_for_each(|(_, folder)| volumes.finish_restore(folder, into, true)),
-            None => volumes.install(&id, &folders, &board),
-        })
-        .await?;
-        staged.clear();
-        Ok(output)
+        });
+        placed.await
     }
 
     /// Removes copies that were not put in place.
     pub(super) async fn discard_staged(&self, staged: &mut Vec<Staged>) {
         for Staged { folder, .. } in staged.drain(..) {
-            if let Err(error) = self
-                .on_disk(move |volumes| volumes.abandon_restore(&folder))
-                .await
-            {
+            let removed = self
+                .volumes
+                .on_disk(move |volumes| volumes.abandon_restore(&folder));
+            if let Err(error) = removed.await {
                 tracing::warn!(%error, "removing a partially received volume failed, retrying at the next start");
             }
         }
@@ -129,20 +136,23 @@ impl Backend {
             return Ok(());
         }
         if let Some(into) = &transfer.into {
-            let mounted = self.runtime.volumes().wait_until_mounted(into).await;
+            let mounted = self.volumes.direct().wait_until_mounted(into).await;
             mounted.map_err(|error| Error::Unavailable(error.to_string()))?;
         }
-        let (wanted, board) = (transfer.clone(), self.node.config.hostname.clone());
+
+        let wanted = transfer.clone();
+        let board = self.hostname.clone();
         let is_within_board = self.is_within_board(transfer);
-        *staged = self
-            .on_disk(move |volumes| make_folders(&volumes, &wanted, &board, is_within_board))
-            .await?;
+        let made = self
+            .volumes
+            .on_disk(move |volumes| make_folders(&volumes, &wanted, &board, is_within_board));
+        *staged = made.await?;
         Ok(())
     }
 
     /// True if the volumes go to another disk of this board.
     fn is_within_board(&self, transfer: &Transfer) -> bool {
-        transfer.into.is_none() && transfer.from.as_str() == self.node.id()
+        transfer.into.is_none() && transfer.from == self.boards.own_id()
     }
 
     /// Copies what has changed in all volumes.
@@ -156,33 +166,24 @@ impl Backend {
         let mut all = Received::default();
         for one in staged {
             let changes = context.cancellable(self.ask_for_changes(transfer, one)).await?;
-            let received = copy(&self.transfer_threads, context, one, changes).await?;
+            let received = copy(&self.threads, context, one, changes).await?;
+
             let problems = received.problems.iter();
-            output
-                .notes
-                .extend(problems.map(|problem| format!("{}: not set: {problem}", one.name)));
+            let notes = problems.map(|problem| format!("{}: not set: {problem}", one.name));
+            output.notes.extend(notes);
             all.bytes += received.bytes;
             all.changed += received.changed;
         }
         Ok(all)
     }
 
-    /// Asks the board that has a volume, which may be this one.
+    /// Asks the board that has a volume, which may be this board.
     async fn ask_for_changes(&self, transfer: &Transfer, staged: &Staged) -> Result<Stream<Bytes>, Error> {
-        let (name, has) = (&staged.name, Bytes::from(staged.known.to_bytes()));
-        let from = self
-            .members()
-            .await?
-            .into_iter()
-            .find(|node| node.id == transfer.from);
-        match from.ok_or_else(|| Error::NotFound(format!("node {} not found", transfer.from)))? {
-            from if self.is_me(&from) => self.send_changes(name, once(has)).await,
-            from => {
-                self.peers()
-                    .call(Target::Node(&from), calls::volume_changes(name, has))
-                    .await
-            }
+        let has = Bytes::from(staged.known.to_bytes());
+        if transfer.from == self.boards.own_id() {
+            return self.send_changes(&staged.name, once(has)).await;
         }
+        self.boards.changes(&transfer.from, &staged.name, has).await
     }
 }
 

@@ -1,0 +1,136 @@
+//! Finds the way from this board to a repository: on a server, in a local folder, or on another board's disk.
+
+use crate::ClusterAccess;
+use backup::job::{Job, Work};
+use backup::place::{Access, Location, Place, Way, without_password};
+use containers::Cluster as _;
+use model::{Hidden, Node, NodeState};
+use server::Error;
+use server::backend::backups::BackupRequest;
+use server::peers::{Target, calls};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// The wait for the leader's word on a board. Without that word, the board is simply asked.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A repository, with its key.
+pub(super) struct Repository {
+    place: Place,
+    key: String,
+}
+
+impl Repository {
+    /// A job that does this work there.
+    pub fn job(&self, work: Work) -> Job {
+        Job {
+            place: self.place.clone(),
+            key: self.key.clone(),
+            work,
+        }
+    }
+}
+
+/// Resolves the locations of repositories.
+#[derive(Clone)]
+pub(crate) struct Places {
+    cluster: ClusterAccess,
+    /// The Engine API's socket, by which jobs reach other boards.
+    api_socket: PathBuf,
+}
+
+impl Places {
+    pub fn new(cluster: ClusterAccess, api_socket: PathBuf) -> Self {
+        Self { cluster, api_socket }
+    }
+
+    /// The repository that a request names.
+    pub(super) async fn of_request(&self, request: &BackupRequest) -> Result<Repository, Error> {
+        self.repository(&request.repository, &request.key, &request.access)
+            .await
+    }
+
+    /// The repository at a location. `access` has the credentials for its server.
+    pub(super) async fn repository(
+        &self,
+        location: &str,
+        key: &Hidden<String>,
+        access: &Hidden<serde_json::Value>,
+    ) -> Result<Repository, Error> {
+        let access = Access::read(access.reveal()).map_err(Error::Invalid)?;
+        let (name, way) = match Location::parse(location).map_err(Error::Invalid)? {
+            Location::Server(way) => (without_password(location), way),
+            Location::Board { board, folder } => {
+                let way = self.way_to_board(location, board, folder).await?;
+                (location.to_owned(), way)
+            }
+        };
+
+        Ok(Repository {
+            place: Place { name, way, access },
+            key: key.reveal().clone(),
+        })
+    }
+
+    async fn way_to_board(
+        &self,
+        location: &str,
+        board: Option<String>,
+        folder: PathBuf,
+    ) -> Result<Way, Error> {
+        // A new board that is to restore a cluster may be in none yet, so its own name needs no lookup.
+        let Some(board) = board.filter(|board| *board != self.cluster.node.config.hostname) else {
+            return Ok(Way::Folder(folder));
+        };
+
+        let members = self.cluster.members().await?;
+        let Some(node) = Node::named(&members, &board) else {
+            return Err(Error::NotFound(format!(
+                "{location}: the cluster has no board {board}. If that board had the backups, {}",
+                advice_to_move(location)
+            )));
+        };
+        if self.cluster.is_me(node) {
+            return Ok(Way::Folder(folder));
+        }
+        if self.is_down(node).await {
+            return Err(Error::Unavailable(format!(
+                "the backups are on {board}, which does not answer: switch it on, or {}",
+                advice_to_move(location)
+            )));
+        }
+
+        Ok(Way::Rest(url_on(node, &folder), Some(self.api_socket.clone())))
+    }
+
+    /// Of the managers, only the leader knows which boards are down.
+    async fn is_down(&self, node: &Node) -> bool {
+        let is_down = |node: &Node| node.status.state == NodeState::Down;
+        if self.cluster.manager().ok().is_none_or(|manager| manager.leads()) {
+            return is_down(node);
+        }
+
+        let peers = self.cluster.peers();
+        let all = tokio::time::timeout(STATUS_TIMEOUT, peers.call(Target::Leader, calls::nodes())).await;
+        all.into_iter()
+            .flatten()
+            .flatten()
+            .any(|one| one.id == node.id && is_down(&one))
+    }
+}
+
+/// The Engine API's URL for a repository in a folder of another board.
+fn url_on(node: &Node, folder: &Path) -> String {
+    let folder: String = form_urlencoded::byte_serialize(folder.as_os_str().as_encoded_bytes()).collect();
+    // A form has `+` for a space, and a path has not.
+    let folder = folder.replace('+', "%20");
+    format!("http://bramble/bramble/nodes/{}/repository/{folder}/", node.id)
+}
+
+/// The way to a repository whose board is lost. Only a data disk takes its place of backups along.
+fn advice_to_move(location: &str) -> &'static str {
+    match model::DiskLocation::parse(location) {
+        Some(_) => "plug its disk into another board",
+        None => "plug its disk into another board, and choose the folder there as the place of backups",
+    }
+}
