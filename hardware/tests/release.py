@@ -69,7 +69,7 @@ class Release(unittest.TestCase):
         self.clone = self.place / "clone"
         for name in ("lib", "debian", "files/usr/lib"):
             shutil.copytree(REPOSITORY / "image" / name, self.clone / "image" / name)
-        for name in (".github/scripts", "daemon/clients/apps/ready"):
+        for name in (".github/scripts", "daemon/apps/apps/ready"):
             shutil.copytree(REPOSITORY / name, self.clone / name)
         for name, machine in {"daemon": 183, "amd64": 62}.items():
             (self.place / name).write_bytes(b"\x7fELF" + bytes(14) + bytes([machine, 0]) + b"1.2.0 (node protocol 2)")

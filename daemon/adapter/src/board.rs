@@ -106,7 +106,7 @@ impl server::Backend for Adapter {
     ) -> Result<management::GitCommit, Error> {
         let view = self.backend.cluster.manager()?.merged().await?.view;
         let settings = controlapi::git_links::complete(&view, app, settings)?;
-        Box::pin(controllers::repositories::fetch(&settings)).await
+        Box::pin(deployer::repositories::fetch(&settings)).await
     }
 
     async fn check_image(&self, service: &model::ServiceId) -> Result<(), Error> {

@@ -8,13 +8,9 @@
 //! The node's lifecycle decides when the daemon exits. Everything else is in [`Tasks`], and must not end earlier.
 
 mod api_socket;
-mod app_sources;
 mod engine;
 mod loops;
-mod newer_files;
-mod route_names;
 mod servers;
-mod sign_in;
 mod signals;
 mod web_page;
 

@@ -8,7 +8,6 @@
 //! | `transfers`, `backups` | the steps that move volumes, and those that save and restore them |
 //! | `volume_users` | stops and pauses the containers of volumes, for those steps |
 //! | [`image_sharing`] | exchanges images and their names with other boards |
-//! | [`repositories`] | reads the Git repositories of apps |
 //! | [`access`] | reaches the store, other boards and volumes, for all of these and for the crate `adapter` |
 //!
 //! Each controller is a struct with only the parts that it uses, and [`Backend`] connects them. `transfers`
@@ -24,7 +23,6 @@ pub mod image_sharing;
 mod lines;
 pub mod loops;
 mod operations;
-pub mod repositories;
 mod transfers;
 pub mod upkeep;
 mod volume_users;

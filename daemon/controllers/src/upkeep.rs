@@ -17,6 +17,8 @@ pub mod name_servers;
 pub mod records;
 pub mod releases;
 pub mod remote;
+pub mod route_names;
+pub mod sign_in;
 pub mod time_zone;
 pub mod usage_history;
 

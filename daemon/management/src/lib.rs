@@ -15,6 +15,7 @@ pub mod backup_groups;
 mod backup_listing;
 mod balance;
 pub mod catalog;
+pub mod compose;
 mod deployment;
 mod entrance;
 mod git;

@@ -22,6 +22,7 @@ mod cards;
 mod certificates;
 mod clocks;
 mod command_line;
+mod compose_api;
 mod compose_apps;
 mod conditions;
 mod container_networks;

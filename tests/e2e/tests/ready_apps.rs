@@ -60,7 +60,7 @@ fn ready_apps_run_their_real_programs() -> Result<()> {
     lab::ready_images::install(lab)?;
     let folder = lab.name().dir();
     // The lab's registry stands only for Docker Hub.
-    let samba = fs::read_to_string(lab::repository().join("daemon/clients/apps/ready/samba.yaml"))?;
+    let samba = fs::read_to_string(lab::repository().join("daemon/apps/apps/ready/samba.yaml"))?;
     fs::write(folder.join("samba.yaml"), samba.replace("ghcr.io/", ""))?;
     lab.part("the weekly script", || install_and_remove_each(board))?;
     let start = |name: &str, option: &str| {

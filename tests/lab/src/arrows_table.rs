@@ -1,8 +1,5 @@
 //! The crates that each crate may depend on. `daemon/docs/design/architecture.md` draws the wings.
 
-/// Stands for all crates; only the binary that wires them together has it.
-pub const EVERYTHING: &[&str] = &["*"];
-
 /// Each crate, and the others of this repository that it may depend on. Dependencies of its tests don't count.
 pub const CRATES: &[(&str, &[&str])] = &[
     // Shared by all wings.
@@ -143,8 +140,24 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "spec",
         ],
     ),
-    // clients
+    // apps
     ("apps", &["client", "management", "model", "spec"]),
+    ("catalog", &["management", "model", "outgoing"]),
+    (
+        "deployer",
+        &[
+            "apps",
+            "client",
+            "controlapi",
+            "git",
+            "management",
+            "manager",
+            "model",
+            "node",
+            "server",
+        ],
+    ),
+    // clients
     ("cli", &["apps", "client", "management", "model", "workflows"]),
     ("client", &["management", "model"]),
     (
@@ -166,7 +179,6 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ),
     ("workflows", &["client", "management", "model"]),
     // These connect the wings.
-    ("catalog", &["management", "model", "outgoing"]),
     (
         "controllers",
         &[
@@ -175,14 +187,15 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "atomicfile",
             "backup",
             "catalog",
+            "client",
             "containers",
             "controlapi",
+            "dataplane",
             "disks",
             "drbd",
             "exec",
             "executor",
             "fsutil",
-            "git",
             "history",
             "httpd",
             "images",
@@ -191,6 +204,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "model",
             "node",
             "notifier",
+            "proxy",
             "resolver",
             "rpc",
             "runtime",
@@ -209,6 +223,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "containers",
             "controlapi",
             "controllers",
+            "deployer",
             "discovery",
             "exec",
             "fsutil",
@@ -227,7 +242,40 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "volumes",
         ],
     ),
-    ("bramble", EVERYTHING),
+    (
+        "bramble",
+        &[
+            "adapter",
+            "appliance",
+            "atomicfile",
+            "backup",
+            "builder",
+            "cli",
+            "client",
+            "controlapi",
+            "controllers",
+            "dataplane",
+            "deployer",
+            "discovery",
+            "dns",
+            "drbd",
+            "exec",
+            "history",
+            "httpd",
+            "images",
+            "management",
+            "manager",
+            "model",
+            "node",
+            "pki",
+            "proxy",
+            "rpc",
+            "runtime",
+            "server",
+            "sources",
+            "web",
+        ],
+    ),
     // These install what the others need to build.
     ("verdict", &[]),
     ("lab-library", &["verdict"]),
@@ -276,8 +324,9 @@ pub const CLIENTS: [&str; 5] = ["cli", "web", "workflows", "apps", "client"];
 pub const UNSEEN_BY_CLIENTS: [&str; 6] = ["server", "controlapi", "plan", "state", "cli", "web"];
 
 /// Crates and libraries that stand behind one mechanism, each with the only crates of the daemon that may depend on it.
-pub const OWNED: [(&str, &[&str]); 7] = [
+pub const OWNED: [(&str, &[&str]); 8] = [
     ("adapter", &["bramble"]),
+    ("apps", &["cli", "web", "deployer"]),
     ("controllers", &["adapter", "bramble"]),
     ("hyper", &["client", "httpd", "builder", "proxy"]),
     ("lettre", &["notifier"]),

@@ -15,12 +15,14 @@
 //! | [`peers`] | requests to other nodes: typed calls, proxying and failover |
 //! | [`backend`], `builds` | the traits that the rest of the daemon implements |
 //! | `boards` | this board and the others, for [`containers`] |
+//! | [`Deployer`] | the reader of compose files, which another crate implements |
 //! | `previous_release` | what a board does in place of a leader of the previous release |
 //! | `state`, `find`, `headers`, `unconfirmed_images` | state and helpers that handlers share |
 
 pub mod backend;
 mod boards;
 mod builds;
+mod deployer;
 mod find;
 mod headers;
 pub mod peers;
@@ -32,6 +34,7 @@ mod unconfirmed_images;
 
 pub use backend::Backend;
 pub use builds::Builds;
+pub use deployer::Deployer;
 pub use headers::registry_auth;
 pub use model::errdefs::Error;
 pub use peers::Place;

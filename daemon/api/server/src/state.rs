@@ -1,12 +1,12 @@
 //! The state that all handlers share.
 
-use crate::Error;
 use crate::backend::Backend;
 use crate::boards::ClusterBoards;
 use crate::builds::Builds;
 use crate::find::find;
 use crate::peers::PeerClient;
 use crate::unconfirmed_images::UnconfirmedImages;
+use crate::{Deployer, Error};
 use containers::Containers;
 use containers::local::LocalContainers;
 use controlapi::Request;
@@ -31,6 +31,8 @@ pub struct ApiState {
     pub local: LocalContainers,
     /// The builder of images.
     pub builds: Arc<dyn Builds>,
+    /// The reader of compose files.
+    pub deployer: Option<Arc<dyn Deployer>>,
     /// Images that clients were given lately without a registry's word.
     pub unconfirmed_images: Arc<UnconfirmedImages>,
     /// Bounds the requests that are answered at the same time.
@@ -47,6 +49,7 @@ impl ApiState {
             containers,
             backend,
             builds,
+            deployer: None,
             unconfirmed_images: Arc::default(),
             requests: Arc::new(Semaphore::new(CONCURRENT)),
         }

@@ -2,7 +2,6 @@
 //!
 //! The loops of the node's life are not here: they begin and end with a membership.
 
-use super::{app_sources, newer_files, route_names, sign_in};
 use crate::free_memory;
 use appliance::board::Files;
 use appliance::sensors::Sensors;
@@ -13,10 +12,11 @@ use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
     alert_addresses, alerts, app_stores, cluster_events, conditions, data_disks, hangs, held_volumes,
     image_checks, image_cleanup, image_names, images_of_copies, leaderless_alerts, leftover_volumes,
-    memory_pressure, moved_volumes, name_servers, operations, records, releases, remote, time_zone,
-    usage_history,
+    memory_pressure, moved_volumes, name_servers, operations, records, releases, remote, route_names,
+    sign_in, time_zone, usage_history,
 };
 use dataplane::Network;
+use deployer::{commits, newer_files};
 use discovery::Discovery;
 use drbd::Replicated;
 use futures::FutureExt as _;
@@ -55,11 +55,10 @@ pub fn start(loops: &mut Loops<'_>, config: &Config, parts: Parts) {
         move |_, manager, inputs| newer_files::follow(manager, inputs, reader.clone()),
     );
     let api = ApiClient::in_process(parts.engine_api.clone(), model::AccessRole::Admin, "Git");
-    loops.on_manager(
-        "sources of apps",
-        &[Input::Store],
-        move |backend, manager, inputs| app_sources::follow(backend, manager, inputs, api.clone()),
-    );
+    let run_dir = config.node.run_dir.clone();
+    loops.on_manager("commits of apps", &[Input::Store], move |_, manager, inputs| {
+        commits::follow(manager, inputs, api.clone(), run_dir.clone())
+    });
     start_followers(loops, config, parts);
     start_hardware(loops, config);
 }
@@ -72,6 +71,7 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_manager("operations",                &[Store, Reports],            operations::follow);
     loops.on_manager("checks of tags",            &[Store, Reports],            image_checks::follow);
     loops.on_manager("checks of releases",        &[Seconds(5)],                releases::follow);
+    loops.on_manager("fetches of app stores",     &[AppStores, Leadership],     app_stores::poll);
     loops.on_manager("copies of app stores",      &[AppStores],                 app_stores::follow);
     loops.on_manager("alerts",                    &[AlertSettings],             alerts::follow);
     loops.on_manager("contacts of devices",       &[Devices],                   remote::note_contacts);

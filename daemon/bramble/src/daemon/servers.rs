@@ -7,6 +7,7 @@ use adapter::{Adapter, ForwardedRequests};
 use anyhow::Context as _;
 use builder::Builder;
 use controllers::Backend;
+use deployer::Uploads;
 use manager::CurrentManager;
 use node::Node;
 use node::daemon_tasks::Tasks;
@@ -71,8 +72,10 @@ impl Sockets {
         let registries = images.registries().clone();
         let adapter = Arc::new(Adapter::new(backend.clone(), engine));
         let builder = Builder::new(adapter.clone(), images, self.buildkit, registries);
-        let router = server::router_with(adapter.clone(), Arc::new(builder.clone()));
+        let uploads = Arc::new(Uploads::new(&node.config.run_dir));
+        let router = server::router_with(adapter.clone(), Arc::new(builder.clone()), uploads.clone());
         builder.set_engine_api(&router);
+        uploads.set_engine_api(&router);
         let idle = builder.clone().stop_when_idle(shutdown.clone());
         tasks.spawn_optional("BuildKit", idle);
         let listeners = Listeners {
@@ -87,7 +90,7 @@ impl Sockets {
             author: Some(format!("the socket of {}", node.config.hostname)),
             ..Client::local()
         };
-        let local = server::for_client(server::router_with(adapter, Arc::new(builder)), owner);
+        let local = server::for_client(server::router_with(adapter, Arc::new(builder), uploads), owner);
         tasks.spawn("Engine API", httpd::serve(self.api, local, shutdown.clone()));
         let tls = Arc::new(tcp::BoardTls::default());
         let certifying = tcp::certify(node.clone(), tls.clone(), shutdown.clone());

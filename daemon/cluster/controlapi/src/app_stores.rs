@@ -31,12 +31,6 @@ pub enum StoreChange {
     Remove,
 }
 
-/// True if the owner has added a store.
-pub fn any(view: &View) -> bool {
-    view.secrets()
-        .any(|secret| secret.spec.name.starts_with(STORE_SECRET_PREFIX))
-}
-
 /// All stores, by name.
 pub fn all(view: &View) -> Vec<AddedStore> {
     let mut all = Vec::from_iter(view.secrets().filter_map(|secret| decode(&secret.spec)));
@@ -214,7 +208,7 @@ mod tests {
         ] {
             assert!(set(&View::default(), name, url).is_err(), "{name} {url}");
         }
-        assert!(!any(&after(&view, "casaos", StoreChange::Remove).unwrap()));
+        assert!(all(&after(&view, "casaos", StoreChange::Remove).unwrap()).is_empty());
     }
 
     #[test]

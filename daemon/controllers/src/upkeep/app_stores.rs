@@ -18,6 +18,8 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(300);
+/// Between two looks for fetches that are due.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const RETRIES: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(3600));
 
 /// A board's part in app stores.
@@ -38,15 +40,6 @@ impl AppStores {
             fetches: Fetches::default(),
             turn: Mutex::default(),
             node,
-        }
-    }
-
-    /// On the leader, starts the fetches that are due.
-    pub fn poll(self: &Arc<Self>, manager: &Manager) {
-        for store in app_stores::all(&manager.store().view()) {
-            if self.fetches.is_due(&store.name, Instant::now()) {
-                self.fetch(manager.clone(), store.name);
-            }
         }
     }
 
@@ -72,6 +65,21 @@ impl AppStores {
             }
             stores.fetches.end(&name, &fetch, error, Instant::now());
         });
+    }
+}
+
+/// On the leader, starts the fetches that are due.
+pub async fn poll(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs) {
+    let stores = &backend.app_stores;
+    loop {
+        let mut all = app_stores::all(&manager.store().view());
+        let pause = (!all.is_empty()).then_some(POLL_INTERVAL);
+
+        all.retain(|store| manager.leads() && stores.fetches.is_due(&store.name, Instant::now()));
+        for store in all {
+            stores.fetch(manager.clone(), store.name);
+        }
+        inputs.changed_or(pause).await;
     }
 }
 

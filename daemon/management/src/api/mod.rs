@@ -10,6 +10,7 @@ mod openapi;
 pub use call::{Call, Route};
 
 use crate::catalog::{AppIcon, CatalogEntry, CatalogPage, StoreSpec, StoreStatus};
+use crate::compose::{ComposePlan, ComposeProject};
 use crate::{
     AppStatus, BalanceProposal, BundleManifest, ClusterUsage, DeployedService, Deployment, DeploymentReview,
     GitCommit, GitSettings, ImageUpdateStatus, Operation, OperationSpec, RestoreClusterPlan,
@@ -109,6 +110,10 @@ routes! {
     Admin DELETE "/bramble/applications/{name}/git" unfollow_git(name) -> ();
     /// Fetches the newest commit of a branch, and stores nothing. Without a token, that of `app` is used for the same URL.
     Admin PUT "/bramble/git/fetch" fetch_commit(; app: &str) with (GitSettings) -> GitCommit;
+    /// Plans the deployment of a compose file, and changes nothing. Mistakes in the file are problems of the plan.
+    Deploy POST "/bramble/applications/{name}/plan" plan_compose(name) with (ComposeProject) -> ComposePlan;
+    /// Deploys a compose file. 400 if its plan is not ready; 409 if the plan needs an agreement, or is not the agreed plan.
+    Deploy POST "/bramble/applications/{name}/deploy" deploy_compose(name) with (ComposeProject) -> ComposePlan;
     /// Reviews a version of an app, and changes nothing.
     Deploy PUT "/bramble/deployments/check" check_deployment() with (Deployment) -> DeploymentReview;
     /// Reviews a new or changed service as Docker's routes would take it, and changes nothing.

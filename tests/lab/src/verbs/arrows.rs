@@ -7,9 +7,7 @@ use clap::Args;
 use lab::{cargo::cargo, run};
 use serde_json::Value;
 
-use crate::arrows_table::{
-    CLIENTS, CRATES, EVERYTHING, FOR_TESTS, OWNED, PURE, UNSEEN_BY_CLIENTS, UNSEEN_BY_PURE,
-};
+use crate::arrows_table::{CLIENTS, CRATES, FOR_TESTS, OWNED, PURE, UNSEEN_BY_CLIENTS, UNSEEN_BY_PURE};
 
 /// Check that each crate only has the allowed dependencies
 #[derive(Debug, Args)]
@@ -64,9 +62,7 @@ fn wrong(packages: &Packages) -> Vec<String> {
             continue;
         };
         for need in needs.iter().filter(|need| packages.contains_key(*need)) {
-            let allowed =
-                may.contains(&need.as_str()) || (*may == EVERYTHING && !FOR_TESTS.contains(&need.as_str()));
-            if !allowed {
+            if !may.contains(&need.as_str()) {
                 found.push(format!("{name} depends on {need}"));
             }
         }
@@ -131,10 +127,18 @@ mod tests {
     fn arrows_go_one_way() {
         let model = package("bramble-model", &[("serde", None)]);
         let state = package("bramble-state", &[("bramble-model", None), ("imbl", None)]);
-        let binary = package("bramble", &[("bramble-state", None), ("bramble-model", None)]);
-        assert_eq!(judged(&[model, state.clone(), binary]), [""; 0]);
+        assert_eq!(judged(&[model, state.clone()]), [""; 0]);
         let upside_down = package("bramble-model", &[("bramble-state", None)]);
         assert_eq!(judged(&[upside_down, state]), ["model depends on state"]);
+    }
+
+    #[test]
+    fn the_binary_has_no_exemption() {
+        let binary = package("bramble", &[("bramble-plan", None)]);
+        assert_eq!(
+            judged(&[binary, package("bramble-plan", &[])]),
+            ["bramble depends on plan"]
+        );
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! All routes, and the way a request takes to them.
 
 pub(crate) mod backups;
+mod compose;
 pub(crate) mod compressed;
 pub(crate) mod container;
 mod container_sizes;
@@ -26,7 +27,6 @@ pub(crate) mod usage_history;
 pub(crate) mod version;
 pub(crate) mod volumes;
 
-use crate::Error;
 use crate::backend::{Backend, Stream};
 use crate::builds::{Builds, NoBuilds};
 use crate::peers::proxy::forward_to_leader;
@@ -34,6 +34,7 @@ use crate::peers::{Forwarded, IdempotencyKey};
 use crate::roles::{Client, HEADER};
 use crate::state::ApiState;
 use crate::unconfirmed_images;
+use crate::{Deployer, Error};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, header};
@@ -46,14 +47,24 @@ use httpd::{HttpError, form, hijack, parse_uri};
 use std::sync::Arc;
 use swarm::{networks, show_as_manager};
 
-/// The API without builds.
+/// The API without builds and compose files.
 pub fn router(backend: Arc<dyn Backend>) -> Router {
-    router_with(backend, Arc::new(NoBuilds))
+    router_of(ApiState::new(backend, Arc::new(NoBuilds)))
 }
 
 /// The API. The version prefix is taken off and requests for the leader are forwarded before a handler runs.
-pub fn router_with(backend: Arc<dyn Backend>, builds: Arc<dyn Builds>) -> Router {
-    let state = ApiState::new(backend, builds);
+pub fn router_with(
+    backend: Arc<dyn Backend>,
+    builds: Arc<dyn Builds>,
+    deployer: Arc<dyn Deployer>,
+) -> Router {
+    router_of(ApiState {
+        deployer: Some(deployer),
+        ..ApiState::new(backend, builds)
+    })
+}
+
+fn router_of(state: ApiState) -> Router {
     // Outside of the routes, so that they are matched after the prefix is off.
     Router::new()
         .fallback_service(routes(state.clone()))
@@ -78,6 +89,7 @@ pub(crate) fn routes(state: ApiState) -> Router {
         .merge(volumes::routes(&state))
         .merge(operations::routes_of_leader(&state))
         .merge(restores::routes(&state))
+        .merge(compose::routes())
         .merge(floating::routes(&state))
         .merge(takeover::routes())
         .merge(board(&state))

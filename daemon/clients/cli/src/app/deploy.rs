@@ -70,6 +70,7 @@ pub(super) async fn check(
         skips_backup: how.no_backup,
         keeps_volumes: how.keep_volumes,
         stops_app: how.stopped,
+        continues_current: false,
     };
     show_progress("Checking the file and its images");
     let check = Box::new(apps::check_with(api, &loader, name, source, choices).await?);

@@ -7,7 +7,7 @@ use crate::html;
 use crate::names::Names;
 use crate::place::link;
 use crate::refusal::Refusal;
-use apps::{Action, Check, Choices, Content, File, Kind, Source, Value, ready};
+use apps::{Check, Choices, Content, File, Source, Value, ready};
 use client::ApiClient;
 use model::errdefs::Error;
 use model::{AccessRole, Hidden};
@@ -109,12 +109,7 @@ pub(crate) fn keeps_volumes(form: &Fields) -> bool {
 
 /// True if the user has seen this very plan. A script may start a plan unseen, unless it has questions or removes a service.
 pub(super) fn is_agreed(check: &Check, form: &Fields) -> bool {
-    match form.has(PLAN) {
-        true => form.text(PLAN) == check.fingerprint(),
-        false => {
-            check.questions().next().is_none() && check.steps(Kind::Service, Action::Remove).next().is_none()
-        }
-    }
+    check.is_agreed(form.has(PLAN).then(|| form.text(PLAN)))
 }
 
 /// The source of an app's current version.

@@ -17,7 +17,7 @@ const RULES: [(&[&str], &[&str]); 5] = [
         &["stories"],
     ),
     (
-        &["daemon/api/", "daemon/catalog/", "daemon/clients/"],
+        &["daemon/api/", "daemon/apps/", "daemon/clients/"],
         &["stories", "upgrade"],
     ),
     (

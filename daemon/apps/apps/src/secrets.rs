@@ -109,6 +109,25 @@ pub(crate) fn inherit(source: &mut Source, previous: &Source, is_complete: bool)
     }
 }
 
+/// Makes the variables and files secret that were secret in the previous version.
+pub(crate) fn keep_secret(source: &mut Source, previous: &Source) {
+    for (name, value) in &mut source.variables {
+        if let Value::Plain(text) = value
+            && previous.variables.get(name).is_some_and(Value::is_secret)
+        {
+            *value = Value::Secret(model::Hidden::new(std::mem::take(text)));
+        }
+    }
+
+    for (path, file) in &mut source.files {
+        if let Content::Plain(bytes) = &mut file.content
+            && previous.files.get(path).is_some_and(|old| old.is_secret())
+        {
+            file.content = Content::Secret(model::Hidden::new(std::mem::take(bytes)));
+        }
+    }
+}
+
 /// The names of the cluster's secrets that a source refers to.
 pub(crate) fn kept(source: &Source) -> impl Iterator<Item = &str> {
     let variables = source.variables.values().filter_map(|value| match value {

@@ -1,9 +1,12 @@
 //! What a check has to say about a source.
 
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// An error, a question, a warning or a note, with its place.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "ComposeProblem"))]
+#[serde(rename_all = "PascalCase")]
 pub struct Problem {
     /// Its weight.
     pub severity: Severity,
@@ -16,7 +19,9 @@ pub struct Problem {
 }
 
 /// The weight of a problem.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "ComposeSeverity"))]
+#[serde(rename_all = "lowercase")]
 pub enum Severity {
     /// The app can't be deployed.
     Error,
@@ -31,7 +36,9 @@ pub enum Severity {
 }
 
 /// An input of a check.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "ComposeField"))]
+#[serde(rename_all = "PascalCase")]
 pub enum Field {
     /// The app's name.
     Name,
@@ -59,17 +66,16 @@ impl Problem {
         }
     }
 
-    pub(crate) fn error(line: Option<usize>, text: impl Into<String>) -> Self {
+    /// An error in the compose file.
+    pub fn error(line: Option<usize>, text: impl Into<String>) -> Self {
         Self::new(Severity::Error, line, text)
     }
 
-    pub(crate) fn of(self, field: Field) -> Self {
+    /// The same problem, about another input.
+    #[must_use]
+    pub fn of(self, field: Field) -> Self {
         Self { field, ..self }
     }
-}
-
-pub(crate) fn has_error(problems: &[Problem]) -> bool {
-    problems.iter().any(|problem| problem.severity == Severity::Error)
 }
 
 impl fmt::Display for Problem {

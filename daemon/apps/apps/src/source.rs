@@ -11,6 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The largest source, in bytes: in base 64, it must fit into a config.
 pub const MAX_SOURCE: usize = 640 << 10;
 const MAX_FILES: usize = 200;
+const MAX_PROFILES: usize = 100;
+/// The longest name of a profile, in bytes.
+const MAX_PROFILE: usize = 255;
 pub(crate) const MAX_VARIABLES: usize = 1000;
 
 /// A compose file, and what Compose would find around it.
@@ -180,6 +183,17 @@ impl Source {
                 problems.push(Problem::error(None, text).of(Field::NamedFile(path.clone())));
             }
         }
+
+        // Profiles become arguments of the loader.
+        let is_valid = |profile: &String| profile.len() <= MAX_PROFILE && !profile.contains(char::is_control);
+        if self.profiles.len() > MAX_PROFILES || !self.profiles.iter().all(is_valid) {
+            let text = format!(
+                "An app can have {MAX_PROFILES} profiles, each one line of at most {MAX_PROFILE} bytes."
+            );
+            problems.push(Problem::error(None, text));
+        }
+
+        size += self.folders.iter().map(String::len).sum::<usize>();
         problems.extend((size > MAX_SOURCE).then(too_large));
         problems
     }

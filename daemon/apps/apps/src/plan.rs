@@ -1,72 +1,13 @@
 //! The steps from the cluster's objects to the wanted ones. Pure.
 
 use crate::cluster::{self, Cluster, Ids};
-use crate::diff::{self, Change};
+use crate::diff;
 use crate::kept::Kept;
 use crate::translate::Wanted;
 use model::{STACK_LABEL, ServiceSpec};
 use std::collections::BTreeSet;
-use std::fmt;
 
-/// What happens to one object.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
-    /// The object's kind.
-    pub kind: Kind,
-    /// The object's name.
-    pub name: String,
-    /// What happens.
-    pub action: Action,
-    /// The settings of a service that change; all of a new service.
-    pub changes: Vec<Change>,
-}
-
-/// A kind of object.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs)]
-pub enum Kind {
-    Service,
-    Volume,
-    Network,
-    Config,
-    Secret,
-}
-
-/// What happens to an object.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
-    /// It is new.
-    Create,
-    /// It is changed.
-    Update,
-    /// The file no longer has it.
-    Remove,
-    /// It stays as it is.
-    Keep,
-}
-
-impl fmt::Display for Kind {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.pad(match self {
-            Self::Service => "service",
-            Self::Volume => "volume",
-            Self::Network => "network",
-            Self::Config => "config",
-            Self::Secret => "secret",
-        })
-    }
-}
-
-impl fmt::Display for Action {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.pad(match self {
-            Self::Create => "create",
-            Self::Update => "update",
-            Self::Remove => "remove",
-            Self::Keep => "unchanged",
-        })
-    }
-}
+pub use management::compose::{Action, Kind, Step};
 
 /// Gives a spec the real names of its secrets, and what the cluster has added to the current spec.
 pub(crate) fn complete(spec: &mut ServiceSpec, kept: &Kept, cluster: &Cluster) {

@@ -7,6 +7,8 @@ use model::{PortConfig, STACK_LABEL, ServiceSpec};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
+pub use management::compose::Change;
+
 /// Names for the beginnings of fields that no table of the translation has.
 const NAMES: [(&str, &str); 13] = [
     ("Args", "command"),
@@ -31,17 +33,6 @@ const DEFAULTS: [(&str, &str); 5] = [
     ("Config.Order", "stop-first"),
     ("RestartPolicy.MaxAttempts", "0"),
 ];
-
-/// A setting of a service that is added, changed or removed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
-    /// The setting, such as `image`, `variable TZ` or `mount /data`.
-    pub what: String,
-    /// Its current value.
-    pub old: Option<String>,
-    /// Its wanted value.
-    pub new: Option<String>,
-}
 
 type Settings = BTreeMap<String, String>;
 

@@ -1,7 +1,7 @@
 //! Passes the proxy's reports on: guesses to the board's history, and sign-outs to the cluster, which tells the other boards.
 
+use crate::Backend;
 use client::ApiClient;
-use controllers::Backend;
 use model::settings::ROUTES_SIGNED_OUT;
 use model::sign_in::SignedOut;
 use model::{Backoff, ClusterSpec, HistoryEntry, Severity, Timestamp};

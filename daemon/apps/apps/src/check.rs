@@ -69,6 +69,9 @@ pub struct Choices {
     pub keeps_volumes: bool,
     /// True if the app is deployed stopped.
     pub stops_app: bool,
+    /// True if the source is a new state of the current version's files, but its client has not seen that version.
+    /// The app then keeps its origin, and what was secret stays secret.
+    pub continues_current: bool,
 }
 
 impl Choices {
@@ -211,6 +214,19 @@ impl Check {
         names::short_hash(format!("{:?}", (self.cluster.next_version(), &self.plan, questions)).as_bytes())
     }
 
+    /// True if even a script must have seen the plan: it has a question, or removes a service.
+    pub fn needs_agreement(&self) -> bool {
+        self.questions().next().is_some() || self.steps(Kind::Service, Action::Remove).next().is_some()
+    }
+
+    /// True if the plan may be applied. `seen` is the fingerprint of the plan that the user has agreed to.
+    pub fn is_agreed(&self, seen: Option<&str>) -> bool {
+        match seen {
+            Some(seen) => seen == self.fingerprint(),
+            None => !self.needs_agreement(),
+        }
+    }
+
     /// The volumes that the app writes to, if new images may meet them without the leader's backup, as while a manager is on trial. The
     /// upgrade of a ready app promises a backup, so its client saves these volumes.
     pub fn unprotected_volumes(&self) -> BTreeSet<String> {
@@ -300,6 +316,10 @@ impl Check {
         self.read_dot_env(loader).await?;
         if let Some(current) = self.cluster.current_version() {
             secrets::inherit(&mut self.source, &current.source, is_complete);
+            if self.choices.continues_current {
+                self.source.origin.clone_from(&current.source.origin);
+                secrets::keep_secret(&mut self.source, &current.source);
+            }
         }
         self.problems.extend(load::obey_settings(&mut self.source));
         let loaded = self.load(loader, &app).await?;

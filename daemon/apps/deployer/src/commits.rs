@@ -1,23 +1,24 @@
-//! On the leader, polls the sources of apps: stores, and Git repositories. A commit is deployed by the Engine API, as a user's file is.
+//! On the leader, polls the Git repositories of apps. A commit is deployed by the Engine API, as a user's file is.
 
+use crate::repositories;
 use apps::Loader;
 use client::ApiClient;
 use controlapi::Request;
 use controlapi::git_links::{self, GitChange};
-use controllers::{Backend, repositories};
 use management::{App, AppSpec, CommitState, GitHead, GitLink, GitSettings};
 use manager::Manager;
 use model::Backoff;
 use model::errdefs::Error;
 use node::loop_inputs::Inputs;
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// The shortest time between two passes: a busy store changes many times a second.
 const MIN_PAUSE: Duration = Duration::from_millis(500);
-/// The longest, while the cluster has a source.
+/// The longest, while an app follows a repository.
 const MAX_PAUSE: Duration = Duration::from_secs(5);
 /// The longest time before a waiting commit is fetched and checked again: its image may have been published since.
 const MAX_RETRY: Duration = Duration::from_secs(3600);
@@ -45,6 +46,15 @@ struct Poll {
 }
 
 impl Poll {
+    fn new(app: &App) -> Self {
+        Self {
+            basis: basis(app),
+            due: Instant::now(),
+            failures: 0,
+            attempt: None,
+        }
+    }
+
     /// True if a commit may be fetched now, which counts as an attempt.
     fn may_fetch(&mut self, commit: &str, interval: Duration) -> bool {
         let retries = match self.attempt.as_ref().filter(|(last, ..)| last == commit) {
@@ -65,43 +75,35 @@ struct Checker {
 }
 
 /// Checks one app in each pass: the one that has been due for the longest time.
-pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs, api: ApiClient) {
+pub async fn follow(manager: Manager, mut inputs: Inputs, api: ApiClient, run_dir: PathBuf) {
     let checker = Checker {
         manager: manager.clone(),
         api,
-        loader: Loader::confined(&backend.node.config.run_dir),
+        loader: Loader::confined(&run_dir),
     };
     let mut polls: BTreeMap<String, Poll> = BTreeMap::new();
+
     loop {
-        let (mut linked, has_stores) = {
-            let view = manager.store().view();
-            (git_links::polled(&view), controlapi::app_stores::any(&view))
-        };
-        let pause = (has_stores || !linked.is_empty()).then_some(MAX_PAUSE);
-        match manager.leads() {
-            true if has_stores => backend.app_stores.poll(&manager),
-            true => {}
-            false => linked.clear(),
+        // A follower keeps its timer: no change of the store need come when it becomes the leader.
+        let mut linked = git_links::polled(&manager.store().view());
+        let pause = (!linked.is_empty()).then_some(MAX_PAUSE);
+        if !manager.leads() {
+            linked.clear();
         }
+
         polls.retain(|name, poll| {
             linked
                 .iter()
                 .any(|app| app.name == *name && basis(app) == poll.basis)
         });
         let due = |app: &Arc<App>| polls.get(&app.name).map(|poll| poll.due);
-        let next = linked
-            .into_iter()
-            .min_by_key(due)
-            .filter(|app| due(app) <= Some(Instant::now()));
+        let next = linked.into_iter().min_by_key(due);
+        let next = next.filter(|app| due(app) <= Some(Instant::now()));
+
         match next {
             Some(app) => {
-                let new = || Poll {
-                    basis: basis(&app),
-                    due: Instant::now(),
-                    failures: 0,
-                    attempt: None,
-                };
-                Box::pin(checker.poll(&app, polls.entry(app.name.clone()).or_insert_with(new))).await;
+                let poll = polls.entry(app.name.clone()).or_insert_with(|| Poll::new(&app));
+                Box::pin(checker.poll(&app, poll)).await;
             }
             None => inputs.changed_or(pause).await,
         }

@@ -1,6 +1,6 @@
 //! Gives the routes' names to the board's containers: to their DNS servers, and to the `/etc/hosts` of those on the board's network.
 
-use controllers::Backend;
+use crate::Backend;
 use dataplane::Network;
 use model::route::{RouteNames, Routing};
 use node::loop_inputs::{Inputs, changes};

@@ -93,7 +93,7 @@ impl Board {
         let mut shell = Command::new("sh");
         shell.env(
             "CATALOG",
-            concat!(env!("CARGO_MANIFEST_DIR"), "/../../image/catalog"),
+            concat!(env!("CARGO_MANIFEST_DIR"), "/../../../image/catalog"),
         );
         let output = shell
             .args(["-ec", script])
