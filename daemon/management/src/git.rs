@@ -1,7 +1,7 @@
 //! Apps that follow a compose file in a Git repository.
 
 use model::Hidden;
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
@@ -143,25 +143,44 @@ impl GitSettings {
         let mut texts = [url, branch, path]
             .into_iter()
             .chain(self.token.as_ref().map(Hidden::reveal));
-        let mistake = if host.is_empty() || url.contains(['?', '#', ' ', '\\']) {
-            "invalid URL of a repository: use its HTTPS or HTTP address, such as https://git.example.org/ann/shop.git"
-        } else if host.contains('@') {
-            "every role can read the repository's URL: remove the login from the URL, and give it as the token"
-        } else if texts.any(|text| text.len() > MAX_TEXT || text.contains(char::is_control)) {
-            "the URL, the branch, the path and the token must each be one line of at most 1024 bytes"
-        } else if path.split('/').any(|part| part == "..") {
-            "the path must stay within the repository, such as apps/shop/compose.yaml"
-        } else if root.len() > MAX_ROOT || root.contains("PRIVATE KEY") {
-            "the root must have only certificates, and at most 16 KiB"
-        } else if self
+
+        if host.is_empty() || url.contains(['?', '#', ' ', '\\']) {
+            return Err(Error::mistake(
+                Reason::InvalidUrl,
+                "invalid URL of a repository: use its HTTPS or HTTP address, such as \
+                 https://git.example.org/ann/shop.git",
+            ));
+        }
+        if host.contains('@') {
+            return Err(Error::mistake(
+                Reason::InvalidUrl,
+                "every role can read the repository's URL: remove the login from the URL, and give it as the \
+                 token",
+            ));
+        }
+        if texts.any(|text| text.len() > MAX_TEXT || text.contains(char::is_control)) {
+            return Err(Error::invalid(
+                "the URL, the branch, the path and the token must each be one line of at most 1024 bytes",
+            ));
+        }
+
+        if path.split('/').any(|part| part == "..") {
+            let text = "the path must stay within the repository, such as apps/shop/compose.yaml";
+            return Err(Error::mistake(Reason::InvalidPath, text));
+        }
+        if root.len() > MAX_ROOT || root.contains("PRIVATE KEY") {
+            let text = "the root must have only certificates, and at most 16 KiB";
+            return Err(Error::mistake(Reason::InvalidRoot, text));
+        }
+        if self
             .interval_seconds
             .is_some_and(|seconds| !INTERVALS.contains(&seconds))
         {
-            "the interval must be between 5 seconds and 7 days"
-        } else {
-            return Ok(());
-        };
-        Err(Error::Invalid(mistake.to_owned()))
+            return Err(Error::invalid(
+                "the interval must be between 5 seconds and 7 days",
+            ));
+        }
+        Ok(())
     }
 }
 

@@ -15,6 +15,9 @@ pub struct Consequence {
     pub service: Option<String>,
     /// The path, volume, image, variable, port or label that causes it. Clients look for this text in the compose file.
     pub subject: String,
+    /// Of a program that no longer finds its files: the volume or folder that has them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost_data: Option<String>,
     /// The consequence for the user, without the service's name and the final full stop.
     pub text: String,
 }

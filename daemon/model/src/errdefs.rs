@@ -68,8 +68,28 @@ pub enum Reason {
     VolumeInUse,
     /// The update is based on a stale version of the object.
     OutOfSequence,
-    /// The service's name is invalid.
+    /// The name of the object is invalid.
     InvalidName,
+    /// The server's URL is invalid.
+    InvalidUrl,
+    /// The user name is invalid, or missing.
+    InvalidUser,
+    /// The password, token or key is invalid, or missing.
+    InvalidSecret,
+    /// A mail address is invalid, or missing.
+    InvalidMailAddress,
+    /// The domain is invalid.
+    InvalidDomain,
+    /// The certificates to trust are invalid.
+    InvalidRoot,
+    /// The path in a Git repository is invalid, or has no compose file.
+    InvalidPath,
+    /// The Git repository has no such branch.
+    UnknownBranch,
+    /// The country of a Wi-Fi network is invalid, or missing.
+    InvalidCountry,
+    /// A server outside the cluster has refused the password or token.
+    LoginRefused,
     /// A mount is invalid.
     InvalidMount,
     /// The source of a bind mount does not exist on the board.
@@ -130,6 +150,11 @@ impl Error {
     /// The request is invalid.
     pub fn invalid(text: impl Into<String>) -> Self {
         Self::Invalid(text.into())
+    }
+
+    /// One field of the request is invalid (400). Clients show the message at the field that the reason stands for.
+    pub fn mistake(reason: Reason, text: impl Into<String>) -> Self {
+        Self::invalid(text).because(reason)
     }
 
     /// The request failed with this error.

@@ -113,12 +113,11 @@ pub(crate) fn abandoned(before: &Places, wanted: &Wanted) -> Vec<String> {
 pub(crate) fn unseen(before: &Places, named: &[Consequence], cluster: &Cluster) -> Places {
     let is_named = |source: &str| {
         named.iter().any(|one| {
-            matches!(
-                one.kind,
-                ConsequenceKind::OtherData | ConsequenceKind::AbandonedData
-            ) && one.text.contains(source)
+            let is_abandoned = one.kind == ConsequenceKind::AbandonedData && one.subject == source;
+            is_abandoned || one.lost_data.as_deref() == Some(source)
         })
     };
+
     let mut all = before.clone();
     all.retain(|service, _| cluster.service(service).is_some());
     for (service, places) in &mut all {
@@ -142,6 +141,7 @@ pub(crate) fn left_behind(before: &Places, wanted: &Wanted) -> Vec<Consequence> 
             service: Some(service.spec.name.clone()),
             text: change.to_string(),
             subject: change.target,
+            lost_data: Some(change.before),
         });
     }
     questions.extend(unnamed.into_iter().map(|source| Consequence {
@@ -153,6 +153,7 @@ pub(crate) fn left_behind(before: &Places, wanted: &Wanted) -> Vec<Consequence> 
             spec::data_title(&source)
         ),
         subject: source,
+        lost_data: None,
     }));
     questions
 }

@@ -54,10 +54,10 @@ fn problems(check: &Check, review: &DeploymentReview, before: &Places) -> Vec<Pr
         }
         None => data::left_behind(before, &check.wanted),
     };
+
+    // A refusal that follows from the consequences would only repeat them.
     if let Some(refusal) = &review.refusal
-        && !all
-            .iter()
-            .any(|one| one.verdict == Verdict::Refusal && refusal.text.contains(&one.text))
+        && !all.iter().any(|one| one.verdict == Verdict::Refusal)
     {
         all.push(Consequence {
             verdict: Verdict::Refusal,
@@ -173,6 +173,7 @@ mod tests {
             verdict,
             service: Some("a_web".to_owned()),
             subject: subject.to_owned(),
+            lost_data: None,
             text: subject.to_owned(),
         });
         assert_eq!(

@@ -4,7 +4,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use git::{Commit, Head, Remote};
 use management::{GitCommit, GitFile, GitSettings};
 use model::Hidden;
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use std::cmp::Reverse;
 use tokio::sync::Semaphore;
 
@@ -14,11 +14,16 @@ const MAX_FILES: usize = 4 << 20;
 static TURN: Semaphore = Semaphore::const_new(1);
 
 /// Not [`Error::Unavailable`], which would make the asking board try another leader.
-fn failure(settings: &GitSettings, reason: &str) -> Error {
-    Error::Invalid(format!("reading {} failed: {reason}", settings.repository.url))
+fn failure(settings: &GitSettings, error: &git::Error) -> Error {
+    let reason = match error {
+        git::Error::TokenRefused => Some(Reason::LoginRefused),
+        git::Error::NoDefaultBranch | git::Error::NoBranch(_) => Some(Reason::UnknownBranch),
+        git::Error::Failed(_) => None,
+    };
+    Error::Invalid(format!("reading {} failed: {error}", settings.repository.url)).because(reason)
 }
 
-async fn connect(settings: &GitSettings) -> git::Result<(Remote, Head)> {
+async fn connect(settings: &GitSettings) -> Result<(Remote, Head), git::Error> {
     let (repository, token) = (&settings.repository, settings.token.as_ref());
     let mut remote = Remote::new(
         &repository.url,
@@ -37,7 +42,7 @@ async fn connect(settings: &GitSettings) -> git::Result<(Remote, Head)> {
 pub async fn newest_commit(settings: &GitSettings) -> Result<String, Error> {
     let (_, head) = connect(settings)
         .await
-        .map_err(|reason| failure(settings, &reason))?;
+        .map_err(|error| failure(settings, &error))?;
     Ok(head.commit)
 }
 
@@ -49,11 +54,11 @@ pub async fn fetch(settings: &GitSettings) -> Result<GitCommit, Error> {
     let _turn = TURN.acquire().await.map_err(Error::internal)?;
     let (remote, head) = connect(settings)
         .await
-        .map_err(|reason| failure(settings, &reason))?;
+        .map_err(|error| failure(settings, &error))?;
     let commit = remote
         .fetch(&head)
         .await
-        .map_err(|reason| failure(settings, &reason))?;
+        .map_err(|error| failure(settings, &error))?;
     let path = settings.repository.path.clone();
     let chosen = tokio::task::spawn_blocking(move || answer(head.commit, commit, &path));
     chosen.await.map_err(Error::internal)

@@ -238,7 +238,7 @@ async fn test(api_client: &ApiClient, name: Option<&str>) -> anyhow::Result<()> 
         .await?;
     show_progress("");
     let mut failed = Vec::new();
-    for TestResult { name, error } in results {
+    for TestResult { name, error, .. } in results {
         match error {
             None => println!("{name}: the server took the test"),
             Some(error) => {

@@ -31,15 +31,14 @@ pub(crate) fn mistake(error: Error, field: Option<&'static str>) -> Refusal {
     Refusal { error, field }
 }
 
-/// Attributes an error to the field of the first phrase that its message has, or else as [`mistake`] does. The API and other servers name
-/// no fields; a phrase decides only where the message is shown.
-pub(crate) fn by_phrase(
+/// Attributes an error to the field of its reason, or else as [`mistake`] does. A board of the previous release
+/// sends no such reasons.
+pub(crate) fn by_reason(
     error: Error,
-    phrases: &[(&str, &'static str)],
+    fields: &[(Reason, &'static str)],
     otherwise: Option<&'static str>,
 ) -> Refusal {
-    let text = error.to_string();
-    match phrases.iter().copied().find(|(phrase, _)| text.contains(phrase)) {
+    match fields.iter().find(|(reason, _)| error.is(*reason)) {
         Some((_, field)) => at(field)(error),
         None => mistake(error, otherwise),
     }
@@ -134,6 +133,22 @@ mod tests {
         let told = Refusal::from(error.clone()).in_words(Some(&names));
         assert_eq!(told.error, Error::Conflict("Gitea's data is in use".to_owned()));
         assert_eq!(at("name")(error.clone()).in_words(Some(&names)).error, error);
+    }
+
+    #[test]
+    fn the_reason_chooses_the_field_and_the_message_does_not() {
+        let fields = [(Reason::InvalidUrl, "url"), (Reason::UnknownBranch, "branch")];
+        let field = |error| by_reason(error, &fields, Some("name")).field;
+
+        assert_eq!(
+            field(Error::mistake(Reason::UnknownBranch, "invalid URL")),
+            Some("branch")
+        );
+        assert_eq!(
+            field(Error::invalid("the repository has no branch")),
+            Some("name")
+        );
+        assert_eq!(field(Error::Unavailable("no leader".to_owned())), None);
     }
 
     #[test]

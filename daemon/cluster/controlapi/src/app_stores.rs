@@ -7,7 +7,7 @@ use management::catalog::{
     AddedStore, KNOWN_STORES, STORE_SECRET_PREFIX, StoreCopy, StoreSpec, is_valid_name,
 };
 use management::rollout::ReleasePolicy;
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use model::{Hidden, Labels, Node, Secret, SecretSpec, Timestamp};
 use serde_json::json;
 use state::{Format, Transaction, View};
@@ -128,9 +128,10 @@ fn nodes(view: &View) -> impl Iterator<Item = &Node> {
 /// The valid spec, with a well-known store's URL filled in.
 fn checked(view: &View, name: &str, mut spec: StoreSpec) -> Result<StoreSpec, Error> {
     if !is_valid_name(name, MAX_NAME) {
-        return Err(Error::invalid(format!(
-            "invalid name of a store: use up to {MAX_NAME} lowercase letters, digits, - and _"
-        )));
+        return Err(Error::mistake(
+            Reason::InvalidName,
+            format!("invalid name of a store: use up to {MAX_NAME} lowercase letters, digits, - and _"),
+        ));
     }
     crate::releases::all_read(view, Format::Claims, "app stores")?;
     if spec.url.is_empty() {
@@ -139,14 +140,16 @@ fn checked(view: &View, name: &str, mut spec: StoreSpec) -> Result<StoreSpec, Er
     if spec.url.len() > MAX_TEXT
         || !Url::parse(&spec.url).is_ok_and(|url| matches!(url.scheme(), "http" | "https"))
     {
-        return Err(Error::invalid(
+        return Err(Error::mistake(
+            Reason::InvalidUrl,
             "invalid URL of a store: use the https:// or http:// address of a zip or tar.gz archive",
         ));
     }
     spec.token = spec.token.filter(|token| !token.reveal().is_empty());
     let token = spec.token.as_ref().map_or("", |token| token.reveal().as_str());
     if token.len() > MAX_TEXT || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(Error::invalid(
+        return Err(Error::mistake(
+            Reason::InvalidSecret,
             "invalid token of a store: give only the token, without spaces",
         ));
     }
@@ -156,9 +159,10 @@ fn checked(view: &View, name: &str, mut spec: StoreSpec) -> Result<StoreSpec, Er
 fn known_url(view: &View, name: &str) -> Result<String, Error> {
     let Some(known) = KNOWN_STORES.iter().find(|known| known.name == name) else {
         let names = Vec::from_iter(KNOWN_STORES.iter().map(|known| known.name)).join(", ");
-        return Err(Error::invalid(format!(
-            "{name} is not a well-known store ({names}): give its URL"
-        )));
+        return Err(Error::mistake(
+            Reason::InvalidUrl,
+            format!("{name} is not a well-known store ({names}): give its URL"),
+        ));
     };
     let beside_releases = || {
         let bundle = ReleasePolicy::of(&view.cluster()?.spec, nodes(view)).url?;

@@ -2,6 +2,7 @@
 
 use controlapi::alerts::{self, Observation, Receipt, Timers};
 use model::alert::{AlertLog, AlertSpec, PING};
+use model::errdefs::Error;
 use model::{Backoff, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -112,13 +113,13 @@ impl Dispatcher {
         (self.spec.wait().min(ping) / 10).clamp(MIN_PERIOD, MAX_PERIOD)
     }
 
-    fn start(&mut self, name: &str, attempt: impl Future<Output = Result<Receipt, String>> + Send + 'static) {
+    fn start(&mut self, name: &str, attempt: impl Future<Output = Result<Receipt, Error>> + Send + 'static) {
         let (name, began) = (name.to_owned(), Instant::now());
         let attempts = self.attempts.entry(name.clone()).or_default();
         if !attempts.is_running && attempts.not_before.is_none_or(|time| time <= began) {
             attempts.is_running = true;
             self.running.spawn(async move {
-                let outcome = attempt.await;
+                let outcome = attempt.await.map_err(|error| error.to_string());
                 Ended { name, began, outcome }
             });
         }

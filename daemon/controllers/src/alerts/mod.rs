@@ -58,7 +58,8 @@ impl Alerts {
 
         let results = names.into_iter().zip(outcomes).map(|(name, outcome)| TestResult {
             name: name.to_owned(),
-            error: outcome.err(),
+            reason: outcome.as_ref().err().and_then(Error::reason),
+            error: outcome.err().map(|error| error.to_string()),
         });
         Ok(results.collect())
     }

@@ -25,5 +25,5 @@ pub fn set(path: &Path, wanted: WifiSettings) -> Result<(), Error> {
             .ok()
     });
     changed.map_err(|error| Error::Internal(format!("{error:#}")))?;
-    refusal.map_or(Ok(()), |why| Err(Error::Invalid(why)))
+    refusal.map_or(Ok(()), Err)
 }

@@ -2,12 +2,13 @@
 
 use crate::kinds::{Card, Wifi};
 use crate::read::read;
+use model::errdefs::{Error, Reason};
 
 /// The text with this network in place of its table `[wifi]`. All other lines stay as they are.
 ///
 /// # Errors
 /// The network's mistake, or that the text can't be changed without changing other settings.
-pub fn with_wifi(text: &str, wifi: Wifi) -> Result<String, String> {
+pub fn with_wifi(text: &str, wifi: Wifi) -> Result<String, Error> {
     let table = Card {
         wifi: Some(wifi),
         ..Card::default()
@@ -15,7 +16,8 @@ pub fn with_wifi(text: &str, wifi: Wifi) -> Result<String, String> {
     .text();
     let network = read(&table);
     if let Some(problem) = network.problems.into_iter().next() {
-        return Err(problem.text);
+        let line = table.lines().nth(problem.line.saturating_sub(1));
+        return Err(Error::Invalid(problem.text).because(line.and_then(reason_for)));
     }
     let mut is_in_table = false;
     let others = text.split_inclusive('\n').filter(|line| {
@@ -32,12 +34,21 @@ pub fn with_wifi(text: &str, wifi: Wifi) -> Result<String, String> {
         wifi: network.card.wifi,
         ..read(text).card
     };
-    match read(&changed).card == wanted {
-        true => Ok(changed),
-        false => Err(
-            "the card's bramble.toml has Wi-Fi settings outside a table [wifi]: edit the file by hand"
-                .to_owned(),
-        ),
+    if read(&changed).card != wanted {
+        return Err(Error::invalid(
+            "the card's bramble.toml has Wi-Fi settings outside a table [wifi]: edit the file by hand",
+        ));
+    }
+    Ok(changed)
+}
+
+/// The reason for a mistake in this line of the table.
+fn reason_for(line: &str) -> Option<Reason> {
+    match line.split_once('=')?.0.trim() {
+        "ssid" => Some(Reason::InvalidName),
+        "passphrase" => Some(Reason::InvalidSecret),
+        "country" => Some(Reason::InvalidCountry),
+        _ => None,
     }
 }
 
@@ -62,6 +73,19 @@ mod tests {
             assert!(new.starts_with("# mine") && !new.contains("old"), "{new}");
             assert_eq!(read(&new).card.wifi, Some(network("hunter22")));
         }
-        assert!(with_wifi(old, network("short")).is_err());
+    }
+
+    #[test]
+    fn a_mistake_names_its_field() {
+        let reason = |wifi| with_wifi("", wifi).unwrap_err().reason();
+        assert_eq!(reason(network("short")), Some(Reason::InvalidSecret));
+
+        let mut wifi = network("hunter22");
+        wifi.country = Some("Germany".to_owned());
+        assert_eq!(reason(wifi), Some(Reason::InvalidCountry));
+
+        let mut wifi = network("hunter22");
+        wifi.ssid = "a".repeat(33);
+        assert_eq!(reason(wifi), Some(Reason::InvalidName));
     }
 }

@@ -48,6 +48,8 @@ pub enum Field {
     Variable(String),
     /// The file with this path.
     NamedFile(String),
+    /// The folder with this path, which has no files.
+    EmptyFolder(String),
 }
 
 impl Problem {

@@ -362,6 +362,9 @@ pub struct TestResult {
     pub name: String,
     /// None if the server took the message.
     pub error: Option<String>,
+    /// The error's reason, as in the header `Bramble-Reason`.
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
+    pub reason: Option<crate::errdefs::Reason>,
 }
 
 /// A text as one line of at most `limit` bytes. Names and errors come from users and other programs, and must not add lines or headers,

@@ -132,23 +132,25 @@ impl HistoryEntry {
     /// What happened, for people.
     pub fn text(&self) -> String {
         let Self { kind, message, .. } = self;
-        match (self.entry_type, self.began) {
+        match (self.entry_type, self.duration()) {
             (EntryType::Begin, _) => format!("{kind} began: {message}"),
             (EntryType::End, None) => format!("{kind} ended"),
-            (EntryType::End, Some(began)) => {
-                let lasted = match self.at.duration_since(began).as_secs().max(0) {
-                    seconds @ ..120 => format!("{seconds} s"),
-                    seconds @ ..7200 => format!("{} min", seconds / 60),
-                    seconds @ ..172_800 => format!("{} h", seconds / 3600),
-                    seconds => format!("{} days", seconds / 86_400),
-                };
-                format!("{kind} ended after {lasted}")
-            }
+            (EntryType::End, Some(duration)) => format!("{kind} ended after {duration}"),
             _ => self
                 .by
                 .as_ref()
                 .map_or_else(|| message.clone(), |by| format!("{message}, by {by}")),
         }
+    }
+
+    /// How long the condition that this entry ends has lasted, such as `5 min`.
+    pub fn duration(&self) -> Option<String> {
+        Some(match self.at.duration_since(self.began?).as_secs().max(0) {
+            seconds @ ..120 => format!("{seconds} s"),
+            seconds @ ..7200 => format!("{} min", seconds / 60),
+            seconds @ ..172_800 => format!("{} h", seconds / 3600),
+            seconds => format!("{} days", seconds / 86_400),
+        })
     }
 }
 

@@ -19,8 +19,37 @@ pub use protocol::Head;
 pub use remote::Remote;
 pub use tree::{Commit, File};
 
-/// An error is a phrase for the owner, without the URL and the token.
-pub type Result<T> = std::result::Result<T, String>;
+/// Why a repository could not be read. Messages are phrases for the owner, without the URL and the token.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    /// The server does not accept the token.
+    #[error("the server refuses the token: it may have expired, or lack the right to read")]
+    TokenRefused,
+    /// No branch was named, and the repository has no default.
+    #[error("the repository has no default branch: push a commit, or name a branch")]
+    NoDefaultBranch,
+    /// The repository lacks this branch.
+    #[error("the repository has no branch {0}")]
+    NoBranch(String),
+    /// Anything else.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl From<String> for Error {
+    fn from(text: String) -> Self {
+        Self::Failed(text)
+    }
+}
+
+impl From<&str> for Error {
+    fn from(text: &str) -> Self {
+        Self::Failed(text.to_owned())
+    }
+}
+
+/// The parsers' errors are only phrases.
+type Result<T, E = String> = std::result::Result<T, E>;
 
 const DAMAGED: &str = "the server has sent a damaged or incomplete commit";
 const TOO_LARGE: &str = "the repository is too large: keep the app's files in a smaller repository or branch";

@@ -1,7 +1,7 @@
 //! Version 0 of the protocol, which every server speaks: see gitprotocol-pack(5). Pure.
 
 use crate::pack::MAX_OBJECT;
-use crate::{DAMAGED, Result, printable};
+use crate::{DAMAGED, Error, Result, printable};
 
 const NOT_GIT: &str = "this is not a Git repository: use the URL that git clone takes";
 /// Without `ofs-delta`, a delta names its base by ID. Some servers refuse a client without `multi_ack_detailed`.
@@ -35,7 +35,7 @@ fn line(text: &str) -> String {
 
 impl Head {
     /// Finds a branch in a server's list of references. An empty name stands for the default branch.
-    pub(crate) fn find(mut list: &[u8], branch: &str) -> Result<Self> {
+    pub(crate) fn find(mut list: &[u8], branch: &str) -> Result<Self, Error> {
         let wanted = match branch {
             "" => "HEAD".to_owned(),
             _ => format!("refs/heads/{branch}"),
@@ -49,7 +49,7 @@ impl Head {
                 capabilities.extend(CAPABILITIES.into_iter().filter(is_offered));
             }
             match reference.trim_end().split_once(' ') {
-                Some(("ERR", message)) => return Err(refusal(message.as_bytes())),
+                Some(("ERR", message)) => return Err(refusal(message.as_bytes()).into()),
                 Some((id, name)) if name == wanted => {
                     let is_id =
                         matches!(id.len(), 40 | 64) && id.bytes().all(|digit| digit.is_ascii_hexdigit());
@@ -60,8 +60,8 @@ impl Head {
             }
         }
         Err(match branch {
-            "" => "the repository has no default branch: push a commit, or name a branch".to_owned(),
-            _ => format!("the repository has no branch {branch}"),
+            "" => Error::NoDefaultBranch,
+            _ => Error::NoBranch(branch.to_owned()),
         })
     }
 

@@ -1,7 +1,7 @@
 //! The requests to a repository's server.
 
 use crate::protocol::{self, Head};
-use crate::{Commit, Result, TOO_LARGE};
+use crate::{Commit, Error, Result, TOO_LARGE};
 use outgoing::Trust;
 use reqwest::header::{ACCEPT, CONTENT_TYPE};
 use reqwest::redirect::{Attempt, Policy};
@@ -40,7 +40,7 @@ impl Remote {
     ///
     /// # Errors
     /// If TLS can't be set up.
-    pub async fn new(url: &str, token: Option<String>, root: &str) -> Result<Self> {
+    pub async fn new(url: &str, token: Option<String>, root: &str) -> Result<Self, Error> {
         let trust = Trust::SystemAnd(outgoing::certificates(root.as_bytes()));
         let builder = spawn_blocking(move || outgoing::http(trust)).await;
         let builder = builder
@@ -63,7 +63,7 @@ impl Remote {
     ///
     /// # Errors
     /// If the server fails or refuses, or lacks the branch.
-    pub async fn head(&mut self, branch: &str) -> Result<Head> {
+    pub async fn head(&mut self, branch: &str) -> Result<Head, Error> {
         let request = self.client.get(format!("{}{REFERENCES}", self.url));
         let response = self.send(request.timeout(HEAD_TIMEOUT)).await?;
         if let Some(moved) = response.url().as_str().strip_suffix(REFERENCES) {
@@ -79,7 +79,7 @@ impl Remote {
     ///
     /// # Errors
     /// If the server fails, or the commit is too large.
-    pub async fn fetch(&self, head: &Head) -> Result<Commit> {
+    pub async fn fetch(&self, head: &Head) -> Result<Commit, Error> {
         let request = self
             .client
             .post(format!("{}/git-upload-pack", self.url))
@@ -94,10 +94,11 @@ impl Remote {
             drop(answer);
             Commit::unpack(&pack, &id)
         };
-        spawn_blocking(unpack).await.map_err(|error| error.to_string())?
+        let unpacked = spawn_blocking(unpack).await;
+        Ok(unpacked.map_err(|error| error.to_string())??)
     }
 
-    async fn send(&self, mut request: RequestBuilder) -> Result<Response> {
+    async fn send(&self, mut request: RequestBuilder) -> Result<Response, Error> {
         if let Some(token) = &self.token {
             let (user, password) = token.split_once(':').unwrap_or(("git", token));
             request = request.basic_auth(user, Some(password));
@@ -107,13 +108,11 @@ impl Remote {
             (200, _) => return Ok(response),
             (300..=399, _) => "the server redirects elsewhere: use the repository's new URL",
             (401 | 403 | 404, false) => "the repository does not exist, or needs a token",
-            (401 | 403, true) => {
-                "the server refuses the token: it may have expired, or lack the right to read"
-            }
+            (401 | 403, true) => return Err(Error::TokenRefused),
             (404, true) => "the repository does not exist, or the token may not read it",
-            _ => return Err(format!("the server answers {}", response.status())),
+            _ => return Err(format!("the server answers {}", response.status()).into()),
         };
-        Err(reason.to_owned())
+        Err(reason.into())
     }
 }
 

@@ -34,7 +34,8 @@ impl Repository {
         let head = Head::find(
             &self.run("git upload-pack --stateless-rpc --advertise-refs ."),
             branch,
-        )?;
+        )
+        .map_err(|error| error.to_string())?;
         let answer = self.run(&format!(
             "printf '{}' | git upload-pack --stateless-rpc .",
             head.request()
@@ -120,9 +121,13 @@ fn other_answers_are_explained() {
     assert!(
         Head::find(b"<html>", "")
             .unwrap_err()
+            .to_string()
             .contains("not a Git repository")
     );
-    assert!(Head::find(b"0000", "").unwrap_err().contains("no default branch"));
+    assert_eq!(
+        Head::find(b"0000", "").unwrap_err(),
+        crate::Error::NoDefaultBranch
+    );
     assert_eq!(pack_in(b"000dERR \x1bbusy").unwrap_err(), "the server says: busy");
     let huge = b"PACK\0\0\0\x02\0\0\0\x01\xbf\xff\xff\xff\x7f";
     assert_eq!(Commit::unpack(huge, &"0".repeat(40)).unwrap_err(), TOO_LARGE);

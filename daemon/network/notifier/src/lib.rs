@@ -9,9 +9,10 @@ mod mail;
 mod smtp;
 mod webhook;
 
-use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use futures::{FutureExt as _, TryFutureExt as _};
 use model::alert::{AlertMessage, AlertPing, AlertSpec, AlertTarget, TargetKind, one_line};
+use model::errdefs::{Error, Reason};
 use model::{Hidden, Redactor};
 use outgoing::Trust;
 use std::time::Duration;
@@ -27,12 +28,16 @@ const MIN_TOKEN: usize = 12;
 /// Sends a message.
 ///
 /// # Errors
-/// Why the server has not confirmed it.
-pub async fn send(target: &AlertTarget, message: &AlertMessage) -> Result<(), String> {
-    let url = parse(&target.url)?;
+/// Why the server has not confirmed it, with [`Reason::LoginRefused`] if a mail server refuses the password.
+pub async fn send(target: &AlertTarget, message: &AlertMessage) -> Result<(), Error> {
+    let url = parse(&target.url).map_err(Error::Invalid)?;
     let attempt = match target.kind {
-        TargetKind::Ntfy => http::publish(target, &url, message).boxed(),
-        TargetKind::Webhook => http::post(target, &url, message).boxed(),
+        TargetKind::Ntfy => http::publish(target, &url, message)
+            .map_err(Error::Unavailable)
+            .boxed(),
+        TargetKind::Webhook => http::post(target, &url, message)
+            .map_err(Error::Unavailable)
+            .boxed(),
         TargetKind::Mail => mail::send(target, &url, message).boxed(),
     };
     limited(&url, &secrets(&url, Some(target)), attempt).await
@@ -42,9 +47,14 @@ pub async fn send(target: &AlertTarget, message: &AlertMessage) -> Result<(), St
 ///
 /// # Errors
 /// Why the server has not answered with success.
-pub async fn ping(ping: &AlertPing) -> Result<(), String> {
-    let url = parse(&ping.url)?;
-    limited(&url, &secrets(&url, None), http::get(ping, &url).boxed()).await
+pub async fn ping(ping: &AlertPing) -> Result<(), Error> {
+    let url = parse(&ping.url).map_err(Error::Invalid)?;
+    limited(
+        &url,
+        &secrets(&url, None),
+        http::get(ping, &url).map_err(Error::Unavailable).boxed(),
+    )
+    .await
 }
 
 /// Resolves the names of all servers, so that the resolver knows their addresses if the name servers fail later.
@@ -67,12 +77,17 @@ fn parse(url: &Hidden<String>) -> Result<Url, String> {
 async fn limited(
     url: &Url,
     secrets: &Redactor,
-    attempt: BoxFuture<'_, Result<(), String>>,
-) -> Result<(), String> {
-    let outcome = tokio::time::timeout(TIMEOUT, attempt).await;
-    let outcome = outcome.unwrap_or_else(|_| Err(format!("no answer within {} seconds", TIMEOUT.as_secs())));
+    attempt: BoxFuture<'_, Result<(), Error>>,
+) -> Result<(), Error> {
+    let (text, reason): (String, Option<Reason>) = match tokio::time::timeout(TIMEOUT, attempt).await {
+        Ok(Ok(())) => return Ok(()),
+        Ok(Err(error)) => (error.to_string(), error.reason()),
+        Err(_) => (format!("no answer within {} seconds", TIMEOUT.as_secs()), None),
+    };
+
     let host = url.host_str().unwrap_or_default();
-    outcome.map_err(|error| one_line(&format!("{host}: {}", secrets.redact(&error)), MAX_ERROR))
+    let text = one_line(&format!("{host}: {}", secrets.redact(&text)), MAX_ERROR);
+    Err(Error::Unavailable(text).because(reason))
 }
 
 /// What a server may repeat in its answer, and no error may show.

@@ -6,31 +6,33 @@ use lettre::message::{Mailbox, Message};
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
 use model::Timestamp;
 use model::alert::{AlertMessage, AlertTarget};
+use model::errdefs::{Error, Reason};
 use std::time::Duration;
 use url::Url;
 
 /// For the reply to QUIT. The server has taken the mail by then.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(crate) async fn send(target: &AlertTarget, url: &Url, message: &AlertMessage) -> Result<(), String> {
-    let mail = compose(target, message)?;
-    let mut connection = connect(target, url).await?;
+pub(crate) async fn send(target: &AlertTarget, url: &Url, message: &AlertMessage) -> Result<(), Error> {
+    let mail = compose(target, message).map_err(Error::Invalid)?;
+    let mut connection = connect(target, url).await.map_err(Error::Unavailable)?;
+
     if let (Some(user), Some(password)) = (&target.user, &target.secret) {
         let login = Credentials::new(user.clone(), password.reveal().clone());
         let accepted = connection.auth(DEFAULT_MECHANISMS, &login).await;
-        accepted.map_err(|error| match error.status() {
-            Some(code) => {
-                let reply = outgoing::cause(&error);
-                format!(
-                    "the server refused the login; {}. It said: {code} {reply}",
-                    advice(&reply)
-                )
-            }
-            None => format!("the login failed: {}", outgoing::cause(&error)),
+        accepted.map_err(|error| {
+            let reply = outgoing::cause(&error);
+            let Some(code) = error.status() else {
+                return Error::Unavailable(format!("the login failed: {reply}"));
+            };
+            let advice = advice(&reply);
+            let text = format!("the server refused the login; {advice}. It said: {code} {reply}");
+            Error::mistake(Reason::LoginRefused, text)
         })?;
     }
+
     let sent = connection.send(mail.envelope(), &mail.formatted()).await;
-    sent.map_err(explain)?;
+    sent.map_err(|error| Error::Unavailable(explain(error)))?;
     let _ = tokio::time::timeout(QUIT_TIMEOUT, connection.quit()).await;
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 use crate::send;
 use model::alert::{AlertMessage, AlertTarget, MessageStatus, TargetKind};
+use model::errdefs::Reason;
 use model::{Hidden, Severity};
 use std::sync::Arc;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
@@ -85,6 +86,9 @@ async fn a_refused_login_shows_the_reply_with_advice_and_without_the_password() 
     };
     let message = message("");
     let error = tokio::join!(send(&target, &message), serve).0.unwrap_err();
+    assert_eq!(error.reason(), Some(Reason::LoginRefused));
+
+    let error = error.to_string();
     assert!(error.contains("create an app password"), "{error}");
     assert!(
         error.contains("534 5.7.9 Application-specific password required for AUTH PLAIN (hidden)"),
@@ -108,7 +112,10 @@ async fn a_refusal_that_repeats_the_request_shows_no_secret() {
         .await;
     };
     let message = message("");
-    let error = tokio::join!(send(&target, &message), serve).0.unwrap_err();
+    let error = tokio::join!(send(&target, &message), serve)
+        .0
+        .unwrap_err()
+        .to_string();
     assert!(
         error.ends_with("It said: no POST (hidden) HTTP/1.1 for (hidden)"),
         "{error}"

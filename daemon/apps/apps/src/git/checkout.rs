@@ -5,7 +5,7 @@ use crate::upstream::Base;
 use crate::{COMPOSE_FILES, Content, Field, File, Loader, OVERRIDE_PREFIX, Severity, Source, Value, paths};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use management::{GitCommit, GitRepository};
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 
 /// A file may name further files, but not without end.
 const MAX_ROUNDS: usize = 20;
@@ -53,9 +53,12 @@ impl<'a> Checkout<'a> {
             None => (checkout.usual_file(".")?, checkout.usual_file(".override.")?),
         };
         let Some(Content::Plain(bytes)) = main.map(|file| file.content) else {
-            return Err(Error::Invalid(format!(
-                "the repository has no compose file at /{place}: give the path of the file or its folder"
-            )));
+            return Err(Error::mistake(
+                Reason::InvalidPath,
+                format!(
+                    "the repository has no compose file at /{place}: give the path of the file or its folder"
+                ),
+            ));
         };
         let others = [
             (format!("{OVERRIDE_PREFIX}00.yaml"), other),

@@ -27,7 +27,7 @@ use crate::api::{items, text};
 use crate::check::{Check, Choices};
 use crate::cluster::Cluster;
 use crate::images::Pinned;
-use crate::problem::{Problem, Severity};
+use crate::problem::{Field, Problem, Severity};
 use crate::translate::WantedService;
 use crate::{Loader, Source};
 use client::ApiClient;
@@ -131,7 +131,7 @@ impl NewApp {
         Box::pin(check.run(api, loader, &self.name)).await?;
         check
             .problems
-            .retain(|problem| !problem.text.contains(crate::translate::UNWRITTEN));
+            .retain(|problem| !matches!(problem.field, Field::EmptyFolder(_)));
         if let Some(old) = old.filter(|_| check.is_ready()) {
             let found = differences(old, &check.wanted.services);
             check.problems.extend(found);

@@ -29,8 +29,6 @@ pub(crate) const VARIABLE_TARGET: &str = "env.";
 pub(crate) const ESCAPED_BRACES: &str = "{{\"{{\"}}";
 /// The label in which `docker stack` keeps an image's name without its digest.
 pub(crate) const IMAGE_LABEL: &str = "com.docker.stack.image";
-/// The warning about a read-only folder without files. An import fills that folder.
-pub(crate) const UNWRITTEN: &str = "is empty, and no service writes to it";
 
 /// All that a project asks for. Objects that must exist already have no spec.
 #[derive(Default)]
@@ -153,24 +151,30 @@ pub(crate) fn translate(app: &str, source: &Source, project: &Json, cluster: &Cl
 impl Translator<'_> {
     /// Reports a problem at a key such as `["volumes", "data"]`.
     fn report_at(&mut self, severity: Severity, path: &[&str], needle: &str, text: String) {
-        let problem = Problem::new(severity, lines::of_key(&self.source.file, path, needle), text);
-        if !self
-            .wanted
-            .problems
-            .iter()
-            .any(|known| known.text == problem.text)
-        {
-            self.wanted.problems.push(problem);
+        self.add(Problem::new(
+            severity,
+            lines::of_key(&self.source.file, path, needle),
+            text,
+        ));
+    }
+
+    fn add(&mut self, problem: Problem) {
+        let problems = &mut self.wanted.problems;
+        if problems.iter().all(|known| known.text != problem.text) {
+            problems.push(problem);
         }
     }
 
     /// Reports a problem at a service's key such as `deploy.mode`, preferably in a line with `needle`.
-    fn report(&mut self, severity: Severity, draft: &Draft, (key, needle): (&str, &str), text: &str) {
-        let path: Vec<&str> = ["services", draft.key.as_str()]
-            .into_iter()
-            .chain(key.split('.'))
-            .collect();
-        self.report_at(severity, &path, needle, format!("{}: {text}", draft.key));
+    fn report(&mut self, severity: Severity, draft: &Draft, at: (&str, &str), text: &str) {
+        self.add(self.problem(severity, draft, at, text));
+    }
+
+    fn problem(&self, severity: Severity, draft: &Draft, (key, needle): (&str, &str), text: &str) -> Problem {
+        let service = ["services", draft.key.as_str()].into_iter();
+        let path: Vec<&str> = service.chain(key.split('.')).collect();
+        let line = lines::of_key(&self.source.file, &path, needle);
+        Problem::new(severity, line, format!("{}: {text}", draft.key))
     }
 
     /// Warns of the keys that are left of a value at this path.

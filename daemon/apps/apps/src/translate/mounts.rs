@@ -1,10 +1,10 @@
 //! A service's mounts. A relative folder becomes a volume, and the source's files in that folder are mounted over the volume.
 
 use super::keys::{number, put, take};
-use super::{Draft, Translator, UNWRITTEN};
+use super::{Draft, Translator};
 use crate::api::{items, members, text};
 use crate::load::DOT_ENV;
-use crate::problem::Severity;
+use crate::problem::{Field, Severity};
 use crate::{board_paths, cluster, names, paths, shared_folders};
 use serde_json::{Value as Json, json};
 
@@ -280,9 +280,11 @@ impl Translator<'_> {
             && !self.is_written(path)
         {
             let text = format!(
-                "{shown} {UNWRITTEN}. Add its files to the app, or use the full path of a board's folder."
+                "{shown} is empty, and no service writes to it. Add its files to the app, or use the full path of \
+                 a board's folder."
             );
-            self.report(Severity::Warning, draft, at, &text);
+            let problem = self.problem(Severity::Warning, draft, at, &text);
+            self.add(problem.of(Field::EmptyFolder(path.to_owned())));
         } else if path.starts_with(PLACEHOLDER.trim_start_matches('/')) {
             let text = format!(
                 "/{path} is only an example, so it becomes an empty volume. For files that a board has, write their real path."

@@ -2,14 +2,14 @@
 
 use super::Context;
 use crate::form::{Fields, Reply};
-use crate::refusal::{Refusal, at, by_phrase};
+use crate::refusal::{Refusal, at, by_reason};
 use client::ApiClient;
 use management::api;
 use model::AccessRole;
 use model::Hidden;
 use model::alert::AlertPing;
 use model::alert::{ChatService, PING, check_name};
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use serde_json::json;
 
 /// Seconds between two pings.
@@ -63,24 +63,28 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     };
     let saved = engine.call(call).await;
     let fields = [
-        ("is reserved", "name"),
-        ("recipients", "to"),
-        ("invalid mail address", "to"),
-        ("needs a user", "user"),
-        ("needs a password", "secret"),
+        (Reason::InvalidName, "name"),
+        (Reason::InvalidMailAddress, "to"),
+        (Reason::InvalidUser, "user"),
+        (Reason::InvalidSecret, "secret"),
     ];
-    saved.map_err(|error| by_phrase(error, &fields, Some("url")))?;
-    let failed = |error| {
-        let error = Error::Invalid(format!("{name} is saved, but does not work yet. {error}"));
-        by_phrase(error, &[("refused the login", "secret")], Some("url"))
+    saved.map_err(|error| by_reason(error, &fields, Some("url")))?;
+
+    let failed = |error: Error| {
+        let text = format!("{name} is saved, but does not work yet. {error}");
+        let error = Error::Invalid(text).because(error.reason());
+        by_reason(error, &[(Reason::LoginRefused, "secret")], Some("url"))
     };
     test(engine, name).await.map_err(failed)
 }
 
 async fn test(engine: &ApiClient, name: &str) -> Result<Reply, Error> {
     let results = engine.call(api::test_alert_target(name)).await?;
-    match results.into_iter().find_map(|result| result.error) {
-        Some(error) => Err(Error::Conflict(format!("The test failed: {error}"))),
+    match results
+        .into_iter()
+        .find_map(|result| Some((result.error?, result.reason)))
+    {
+        Some((error, reason)) => Err(Error::Conflict(format!("The test failed: {error}")).because(reason)),
         None => Ok(format!("A test was sent to {name}, and its server took it.").into()),
     }
 }

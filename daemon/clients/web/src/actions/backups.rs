@@ -4,7 +4,7 @@ use super::{Context, operation};
 use crate::form::{Fields, Reply};
 use crate::html;
 use crate::place::link;
-use crate::refusal::{Refusal, at, by_phrase, mistake, of_workflow};
+use crate::refusal::{Refusal, at, mistake, of_workflow};
 use client::ApiClient;
 use management::api;
 use management::{
@@ -224,18 +224,23 @@ fn with_login(url: &str, user: &str, password: &str) -> String {
     }
 }
 
-/// Shows a server's refusal at the credential that the server has rejected.
+/// Shows a server's refusal at the credential that the server has rejected. The codes are those of S3 and HTTP,
+/// which the job's error quotes.
 fn place_refusal(error: Error) -> Refusal {
-    const CREDENTIALS: [(&str, &str); 6] = [
+    const CREDENTIALS: [(&str, &str); 5] = [
         ("SignatureDoesNotMatch", "secret"),
         // Garage's words, with the code AccessDenied.
         ("Invalid signature", "secret"),
         ("InvalidAccessKeyId", "id"),
         ("AccessDenied", "id"),
         ("401 Unauthorized", "password"),
-        ("not the key of", "key"),
     ];
-    by_phrase(error, &CREDENTIALS, Some("place"))
+
+    let text = error.to_string();
+    match CREDENTIALS.into_iter().find(|(code, _)| text.contains(code)) {
+        Some((_, field)) => at(field)(error),
+        None => mistake(error, Some("place")),
+    }
 }
 
 async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {

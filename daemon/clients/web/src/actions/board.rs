@@ -3,11 +3,11 @@
 use super::{Context, new_board, path};
 use crate::form::{Fields, Reply};
 use crate::place::link;
-use crate::refusal::{Refusal, at, by_phrase, of_workflow};
+use crate::refusal::{Refusal, at, by_reason, of_workflow};
 use crate::removal;
 use client::ApiClient;
 use management::api;
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use model::settings::{TIME_ZONE, TimeZoneName, Value as _};
 use model::{AccessRole, Availability, ClusterSpec, Hidden, NodeSpec, WifiSettings};
 use workflows::shutdown::Shutdown;
@@ -32,9 +32,9 @@ pub(super) async fn on_board(context: &Context, id: &str, form: &Fields) -> Resu
                 country: form.optional("country"),
             };
             engine.call(api::set_wifi(id, &wifi)).await.map_err(|error| {
-                by_phrase(
+                by_reason(
                     error,
-                    &[("country", "country"), ("ssid", "ssid")],
+                    &[(Reason::InvalidCountry, "country"), (Reason::InvalidName, "ssid")],
                     Some("passphrase"),
                 )
             })?;

@@ -4,20 +4,18 @@ use super::{Context, compose};
 use crate::form::{Fields, Reply};
 use crate::html;
 use crate::place::link;
-use crate::refusal::{Refusal, by_phrase};
+use crate::refusal::{Refusal, by_reason};
 use apps::{Choices, Source};
 use management::{GitRepository, GitSettings, api};
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use model::{AccessRole, Hidden};
 
 /// The phrases of errors that concern another field than the URL.
-const FIELDS: [(&str, &str); 6] = [
-    ("has no branch", "branch"),
-    ("has no default branch", "branch"),
-    ("has no compose file", "path"),
-    ("the path must", "path"),
-    ("refuses the token", "token"),
-    ("the root must", "root"),
+const FIELDS: [(Reason, &str); 4] = [
+    (Reason::UnknownBranch, "branch"),
+    (Reason::InvalidPath, "path"),
+    (Reason::LoginRefused, "token"),
+    (Reason::InvalidRoot, "root"),
 ];
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
@@ -57,7 +55,7 @@ async fn follow(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
         answers,
     ))
     .await
-    .map_err(|error| by_phrase(error, &FIELDS, Some("url")))?;
+    .map_err(|error| by_reason(error, &FIELDS, Some("url")))?;
     let choices = Choices {
         based_on: fetched.based_on,
         keeps_volumes: compose::keeps_volumes(form),

@@ -3,13 +3,13 @@
 use super::Context;
 use crate::form::{Fields, Reply};
 use crate::place::escape;
-use crate::refusal::{Refusal, at, by_phrase, mistake, of_new_name, of_workflow};
+use crate::refusal::{Refusal, at, by_reason, mistake, of_new_name, of_workflow};
 use axum::http::Method;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use client::ApiClient;
 use management::api;
 use model::AccessRole;
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use model::settings::login::RegistryLogin;
 use serde_json::{Value, json};
 use workflows::context::{Wanted, file_name, issue};
@@ -100,12 +100,12 @@ pub(super) async fn on_https(context: &Context, form: &Fields) -> Result<Reply, 
         _ => return Err(form.unknown().into()),
     };
     let fields = [
-        ("invalid email", "email"),
-        ("invalid domain", "domain"),
-        ("invalid secret", "token"),
+        (Reason::InvalidMailAddress, "email"),
+        (Reason::InvalidDomain, "domain"),
+        (Reason::InvalidSecret, "token"),
     ];
     let answer = context.engine.call(call).await;
-    answer.map_err(|error| by_phrase(error, &fields, None))?;
+    answer.map_err(|error| by_reason(error, &fields, None))?;
     Ok(done.into())
 }
 

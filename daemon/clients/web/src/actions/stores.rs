@@ -2,9 +2,10 @@
 
 use super::Context;
 use crate::form::{Fields, Reply};
-use crate::refusal::{Refusal, by_phrase};
+use crate::refusal::{Refusal, by_reason};
 use management::api;
 use management::catalog::StoreSpec;
+use model::errdefs::Reason;
 use model::{AccessRole, Hidden};
 
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
@@ -29,11 +30,11 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         _ => return Err(form.unknown().into()),
     };
     let fields = [
-        ("invalid name", "name"),
-        ("invalid token", "token"),
-        ("URL", "url"),
+        (Reason::InvalidName, "name"),
+        (Reason::InvalidSecret, "token"),
+        (Reason::InvalidUrl, "url"),
     ];
     let answer = context.engine.call(call).await;
-    answer.map_err(|error| by_phrase(error, &fields, None))?;
+    answer.map_err(|error| by_reason(error, &fields, None))?;
     Ok(format!("The store {name} {outcome}.").into())
 }

@@ -90,8 +90,8 @@ fn happening(entry: &HistoryEntry) -> String {
     match entry.entry_type {
         EntryType::Begin => entry.message.clone(),
         EntryType::End => {
-            let text = entry.text();
-            let (_, lasted) = text.rsplit_once(" ended").unwrap_or_default();
+            let lasted = entry.duration().map(|duration| format!(" after {duration}"));
+            let lasted = lasted.unwrap_or_default();
             format!(
                 "resolved{lasted}: {}",
                 entry.kind.replace('-', " ").replace("tasks", "programs")

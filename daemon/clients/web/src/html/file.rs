@@ -170,7 +170,7 @@ pub(crate) fn problems(problems: &[Problem], prefix: &str) -> Markup {
         @for problem in problems {
             @let field = match &problem.field {
                 Field::Name => "name".to_owned(),
-                Field::File => "file".to_owned(),
+                Field::File | Field::EmptyFolder(_) => "file".to_owned(),
                 Field::Variable(name) => format!("{prefix}{name}"),
                 Field::NamedFile(path) => format!("{FILE}{path}"),
             };

@@ -3,7 +3,7 @@
 use model::alert::{
     AlertLog, AlertOptions, AlertPing, AlertSpec, AlertTarget, Alerting, PING, TargetKind, check_name,
 };
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use model::{Hidden, Meta, Timestamp};
 use state::{Format, Transaction, View};
 use url::Url;
@@ -58,18 +58,16 @@ impl AlertChange {
 
     fn apply(self, Alerting { spec, log, .. }: &mut Alerting) -> Result<(), Error> {
         match self {
-            Self::SetTarget(name, target) => set_target(spec, name, *target).map_err(Error::Invalid)?,
+            Self::SetTarget(name, target) => set_target(spec, name, *target)?,
             Self::RemoveTarget(name) => {
                 let removed = spec.targets.remove(&name);
                 removed.ok_or_else(|| Error::not_found(format!("alert target {name}")))?;
             }
             Self::SetPing(ping) => {
-                ping.as_deref()
-                    .map_or(Ok(()), check_ping)
-                    .map_err(Error::Invalid)?;
+                ping.as_deref().map_or(Ok(()), check_ping)?;
                 spec.ping = ping.map(|ping| *ping);
             }
-            Self::SetOptions(options) => set_options(spec, options).map_err(Error::Invalid)?,
+            Self::SetOptions(options) => set_options(spec, options)?,
             Self::Record(new) => *log = *new,
         }
         super::delivery::follow_targets(log, spec);
@@ -77,11 +75,16 @@ impl AlertChange {
     }
 }
 
-fn require(holds: bool, error: &str) -> Result<(), String> {
-    holds.then_some(()).ok_or_else(|| error.to_owned())
+fn require(holds: bool, error: &str) -> Result<(), Error> {
+    holds.then_some(()).ok_or_else(|| Error::invalid(error))
 }
 
-fn set_options(spec: &mut AlertSpec, options: AlertOptions) -> Result<(), String> {
+/// The same for one field of the request.
+fn require_field(reason: Reason, holds: bool, problem: &str) -> Result<(), Error> {
+    require(holds, problem).map_err(|error| error.because(reason))
+}
+
+fn set_options(spec: &mut AlertSpec, options: AlertOptions) -> Result<(), Error> {
     if let Some(seconds) = options.wait_seconds {
         let is_valid = (1..=MAX_SECONDS).contains(&seconds);
         require(is_valid, "the waiting time must be between 1 second and 24 hours")?;
@@ -95,9 +98,13 @@ fn set_options(spec: &mut AlertSpec, options: AlertOptions) -> Result<(), String
     Ok(())
 }
 
-fn set_target(spec: &mut AlertSpec, name: String, target: AlertTarget) -> Result<(), String> {
-    check_name(&name)?;
-    require(name != PING, "the name ping is reserved: choose another")?;
+fn set_target(spec: &mut AlertSpec, name: String, target: AlertTarget) -> Result<(), Error> {
+    check_name(&name).map_err(|text| Error::mistake(Reason::InvalidName, text))?;
+    require_field(
+        Reason::InvalidName,
+        name != PING,
+        "the name ping is reserved: choose another",
+    )?;
     require(
         spec.targets.len() < MAX_TARGETS || spec.targets.contains_key(&name),
         "a cluster has at most 8 targets: remove one with \"bramble alert rm\"",
@@ -112,7 +119,8 @@ fn set_target(spec: &mut AlertSpec, name: String, target: AlertTarget) -> Result
             "a user name or secret is one line of 1 to 2048 bytes",
         )?;
     }
-    require(
+    require_field(
+        Reason::InvalidSecret,
         target.user.is_none() || target.secret.is_some(),
         "a user needs a password (--secret-file)",
     )?;
@@ -130,24 +138,30 @@ fn is_field(text: &str) -> bool {
 }
 
 /// Errors never quote the URL, which may contain a token.
-fn parse(url: &Hidden<String>, schemes: &[&str], example: &str) -> Result<Url, String> {
+fn parse(url: &Hidden<String>, schemes: &[&str], example: &str) -> Result<Url, Error> {
     let parsed = Url::parse(url.reveal()).ok().filter(|_| is_field(url.reveal()));
     let parsed = parsed.filter(|url| url.has_host() && schemes.contains(&url.scheme()));
-    parsed.ok_or_else(|| format!("invalid URL: expected one like {example}"))
+    parsed.ok_or_else(|| {
+        Error::mistake(
+            Reason::InvalidUrl,
+            format!("invalid URL: expected one like {example}"),
+        )
+    })
 }
 
-fn parse_http(url: &Hidden<String>) -> Result<Url, String> {
+fn parse_http(url: &Hidden<String>) -> Result<Url, Error> {
     parse(url, &["http", "https"], "https://example.org/path")
 }
 
-fn check_root(root: Option<&str>) -> Result<(), String> {
-    require(
+fn check_root(root: Option<&str>) -> Result<(), Error> {
+    require_field(
+        Reason::InvalidRoot,
         root.is_none_or(|pem| pem.len() <= MAX_ROOT && pem.contains("-----BEGIN CERTIFICATE-----")),
         "the root must be PEM certificates of at most 8 KiB",
     )
 }
 
-fn check_ping(ping: &AlertPing) -> Result<(), String> {
+fn check_ping(ping: &AlertPing) -> Result<(), Error> {
     parse_http(&ping.url)?;
     let is_valid = (1..=MAX_SECONDS).contains(&ping.interval_seconds);
     require(
@@ -157,19 +171,20 @@ fn check_ping(ping: &AlertPing) -> Result<(), String> {
     check_root(ping.root.as_deref())
 }
 
-fn check_http(target: &AlertTarget) -> Result<(), String> {
+fn check_http(target: &AlertTarget) -> Result<(), Error> {
     let url = parse_http(&target.url)?;
     require(
         target.kind != TargetKind::Ntfy || !url.path().ends_with('/'),
         "the URL must end with the topic, as https://ntfy.example.org/TOPIC does",
     )?;
-    require(
+    require_field(
+        Reason::InvalidMailAddress,
         target.from.is_none() && target.to.is_empty(),
         "only mail has a sender and recipients",
     )
 }
 
-fn check_mail(target: &AlertTarget) -> Result<(), String> {
+fn check_mail(target: &AlertTarget) -> Result<(), Error> {
     let example = "smtp://mail.example.org:587 (STARTTLS) or smtps://mail.example.org:465 (TLS)";
     let url = parse(&target.url, &["smtp", "smtps", "smtp+plain"], example)?;
     require(
@@ -179,7 +194,8 @@ fn check_mail(target: &AlertTarget) -> Result<(), String> {
             && url.path().len() <= 1,
         "a mail server's URL has only a host and a port: give the login by --user and --secret-file",
     )?;
-    require(
+    require_field(
+        Reason::InvalidUser,
         target.secret.is_none() || target.user.is_some(),
         "a mail server's password needs a user (--user)",
     )?;
@@ -188,9 +204,14 @@ fn check_mail(target: &AlertTarget) -> Result<(), String> {
         "a password is never sent without TLS: use smtp:// or smtps://",
     )?;
     let has_recipients = (1..=MAX_RECIPIENTS).contains(&target.to.len());
-    require(has_recipients, "mail needs 1 to 8 recipients (--to)")?;
+    require_field(
+        Reason::InvalidMailAddress,
+        has_recipients,
+        "mail needs 1 to 8 recipients (--to)",
+    )?;
     let mut addresses = target.to.iter().chain(&target.from);
-    require(
+    require_field(
+        Reason::InvalidMailAddress,
         addresses.all(|address| is_mail_address(address)),
         "invalid mail address: expected one like ann@example.org, without a name",
     )

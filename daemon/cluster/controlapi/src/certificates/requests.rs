@@ -3,7 +3,7 @@
 use super::{edit_certificate, edit_settings, reset_backoff, wanted};
 use crate::releases;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use model::https::{AcmeSettings, Certificate, DnsProvider, DnsSettings, is_host_name, is_within};
 use model::{Hidden, Timestamp};
 use state::{Format, Transaction, View};
@@ -122,6 +122,11 @@ fn require(is_met: bool, problem: &str) -> Result<(), Error> {
     is_met.then_some(()).ok_or_else(|| Error::invalid(problem))
 }
 
+/// The same for one field of the request.
+fn require_field(reason: Reason, holds: bool, problem: &str) -> Result<(), Error> {
+    require(holds, problem).map_err(|error| error.because(reason))
+}
+
 fn checked(mut acme: AcmeSettings) -> Result<AcmeSettings, Error> {
     require(
         is_url(&acme.directory, "https://"),
@@ -129,13 +134,15 @@ fn checked(mut acme: AcmeSettings) -> Result<AcmeSettings, Error> {
     )?;
     let is_address =
         |text: &str| is_word(text) && text.split('@').filter(|part| !part.is_empty()).count() == 2;
-    require(
+    require_field(
+        Reason::InvalidMailAddress,
         acme.email.as_deref().is_none_or(is_address),
         "invalid email address: expected one such as ann@example.org",
     )?;
     let is_root =
         |pem: &str| pem.len() <= MAX_ROOT && !pem.contains("PRIVATE KEY") && pki::ca::issuer_of(pem).is_ok();
-    require(
+    require_field(
+        Reason::InvalidRoot,
         acme.root.as_deref().is_none_or(is_root),
         "invalid root: expected at most 64 KiB of certificates in PEM format, without a private key",
     )?;
@@ -151,7 +158,8 @@ fn checked(mut acme: AcmeSettings) -> Result<AcmeSettings, Error> {
 }
 
 fn check_dns(dns: &DnsSettings) -> Result<(), Error> {
-    require(
+    require_field(
+        Reason::InvalidDomain,
         is_host_name(&dns.domain) && dns.domain.contains('.') && !is_within(&dns.domain, "local"),
         "invalid domain: expected one that is in the DNS, such as example.org",
     )?;
@@ -160,8 +168,12 @@ fn check_dns(dns: &DnsSettings) -> Result<(), Error> {
         .as_ref()
         .map(Hidden::reveal)
         .filter(|secret| is_word(secret));
-    let secret = secret
-        .ok_or_else(|| Error::invalid("invalid secret: expected only the token or key, on one line"))?;
+    let secret = secret.ok_or_else(|| {
+        Error::mistake(
+            Reason::InvalidSecret,
+            "invalid secret: expected only the token or key, on one line",
+        )
+    })?;
     if dns.provider == DnsProvider::Rfc2136 {
         require(
             dns.server
@@ -180,7 +192,11 @@ fn check_dns(dns: &DnsSettings) -> Result<(), Error> {
             "invalid key algorithm: expected hmac-sha256, hmac-sha384 or hmac-sha512",
         )?;
         let is_key = BASE64_STANDARD.decode(secret).is_ok();
-        return require(is_key, "invalid secret: expected the TSIG key in base 64");
+        return require_field(
+            Reason::InvalidSecret,
+            is_key,
+            "invalid secret: expected the TSIG key in base 64",
+        );
     }
     require(
         dns.key_name.is_none() && dns.key_algorithm.is_none(),
@@ -192,7 +208,8 @@ fn check_dns(dns: &DnsSettings) -> Result<(), Error> {
             .is_none_or(|url| is_url(url, "https://") || is_url(url, "http://")),
         "invalid DNS server: expected the URL of the provider's API, without a login",
     )?;
-    require(
+    require_field(
+        Reason::InvalidDomain,
         dns.provider != DnsProvider::DuckDns || dns.domain.ends_with(".duckdns.org"),
         "invalid domain: Duck DNS has domains such as myhome.duckdns.org",
     )

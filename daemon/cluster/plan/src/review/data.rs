@@ -25,7 +25,10 @@ pub(super) fn consequences(change: &Proposal<'_>, written: &[Written<'_>]) -> Ve
             // A plan names the anonymous volume that the tasks have had at this path all along.
             if !(is_new_path && other.after.as_deref().is_some_and(model::is_anonymous_name)) {
                 unnamed.remove(&other.before);
-                all.push(one.consequence(OtherData, Verdict::Question, &other.target, other.to_string()));
+                all.push(Consequence {
+                    lost_data: Some(other.before.clone()),
+                    ..one.consequence(OtherData, Verdict::Question, &other.target, other.to_string())
+                });
             }
         }
         all.extend(other_subpaths(change, one));
@@ -87,6 +90,7 @@ fn abandoned(change: &Proposal<'_>, sources: BTreeSet<&String>) -> Vec<Consequen
         },
         service: None,
         subject: source.clone(),
+        lost_data: None,
         text: format!(
             "The app no longer uses the {}. Its files stay there",
             spec::data_title(source)

@@ -96,6 +96,7 @@ fn exposure(service: &Service, verdict: Verdict, subject: &str, text: String) ->
         verdict,
         service: Some(service.spec.name.clone()),
         subject: subject.to_owned(),
+        lost_data: None,
         text,
     }
 }

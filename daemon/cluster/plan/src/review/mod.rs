@@ -272,6 +272,7 @@ impl Written<'_> {
             verdict,
             service: Some(self.new.spec.name.clone()),
             subject: subject.to_owned(),
+            lost_data: None,
             text,
         }
     }
