@@ -86,6 +86,11 @@ pub trait Controller: Send + Sync + 'static {
         None
     }
 
+    /// The same in numbers, while an image is pulled.
+    fn download(&self) -> Option<model::Download> {
+        None
+    }
+
     /// Starts the container and returns once it runs (and, with a health check, is healthy).
     async fn start(&self) -> Result<(), Error>;
 

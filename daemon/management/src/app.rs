@@ -4,9 +4,12 @@
 //! [`AppSpec`] is not the default, or it has had a rehearsal, an unfinished restore or a backup of an anonymous volume. A forgotten app
 //! keeps its object as long as its data.
 
-use model::{BackupPlace, Labels, Meta, MountPoint, NodeId, ServiceId, VolumeBackup};
+use model::{
+    BackupPlace, Labels, Mention, Meta, MountPoint, NodeId, Notice, ServiceId, VolumeBackup, notice,
+};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
+use std::collections::BTreeMap;
 
 /// The label of an app's configs and secrets, with the app's name.
 pub const APP_LABEL: &str = "com.bramble.app";
@@ -270,6 +273,9 @@ pub struct AppStatus {
     pub shrunk_volumes: Vec<String>,
     /// The reasons why it would not survive the loss of a board, as phrases.
     pub risks: Vec<String>,
+    /// The objects that each phrase of `Risks`, `LeftOut` and `Unsaved` names.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub mentions: BTreeMap<String, Vec<Mention>>,
     /// True if the cluster has too few managers to act on the loss of a manager by itself.
     pub lacks_managers: bool,
     /// The lost boards that have its data, or that its constraints ask for.
@@ -318,68 +324,114 @@ pub struct AppAnonymousVolume {
     pub replaced_backup: Option<VolumeBackup>,
 }
 
+impl AppAnonymousVolume {
+    /// Its name for people: `/data of shop_db`.
+    pub fn title(&self) -> Notice {
+        notice![&self.mounted.target, " of ", Notice::member(&self.mounted.member)]
+    }
+}
+
 impl AppStatus {
+    /// Records the mentions of phrases, and returns their texts for one of the lists of phrases.
+    pub fn record(&mut self, phrases: impl IntoIterator<Item = Notice>) -> Vec<String> {
+        let mut texts = Vec::new();
+        for Notice { text, mentions } in phrases {
+            if !mentions.is_empty() {
+                self.mentions.insert(text.clone(), mentions);
+            }
+            texts.push(text);
+        }
+        texts
+    }
+
+    /// One of the lists of phrases, with its mentions.
+    pub fn list(&self, phrases: &[String], separator: &str) -> Notice {
+        let notice = |text: &String| Notice::new(text, self.mentions.get(text).map_or(&[], Vec::as_slice));
+        Notice::join(phrases.iter().map(notice), separator)
+    }
+
     /// All its volumes and folders, each with a name for people.
-    pub fn titled_volumes(&self) -> impl Iterator<Item = (String, &AppVolume)> {
-        let named = self.volumes.iter().map(|volume| (volume.name.clone(), volume));
+    pub fn titled_volumes(&self) -> impl Iterator<Item = (Notice, &AppVolume)> {
+        let named = self
+            .volumes
+            .iter()
+            .map(|volume| (Notice::volume(&volume.name), volume));
         let anonymous = self.anonymous_volumes.iter();
-        named.chain(anonymous.map(|one| {
-            (
-                format!("{} of {}", one.mounted.target, one.mounted.member),
-                &one.volume,
-            )
-        }))
+        named.chain(anonymous.map(|one| (one.title(), &one.volume)))
+    }
+
+    /// The mention of the volume with this title.
+    fn titled(&self, title: &str) -> Notice {
+        let mut titles = self.titled_volumes().map(|(title, _)| title);
+        titles
+            .find(|known| known.text == title)
+            .unwrap_or_else(|| title.into())
     }
 
     /// The files that no backup has, as a sentence.
-    pub fn unsaved_notice(&self) -> Option<String> {
-        (!self.unsaved.is_empty()).then(|| {
-            format!(
-                "Backups of {} leave out {}.",
-                self.app.name,
-                self.unsaved.join(", ")
-            )
-        })
+    pub fn unsaved_notice(&self) -> Option<Notice> {
+        if self.unsaved.is_empty() {
+            return None;
+        }
+        let unsaved = self.list(&self.unsaved, ", ");
+        Some(notice![
+            "Backups of ",
+            Notice::app(&self.app.name),
+            " leave out ",
+            unsaved,
+            "."
+        ])
     }
 
     /// The data that its last backup lacks, and the data of other apps that a restore replaces, as sentences.
-    pub fn backup_gaps(&self, time: &dyn Fn(model::Timestamp) -> String) -> Vec<String> {
-        let left_out = (!self.left_out.is_empty())
-            .then(|| format!("A restore does not bring back {}.", self.left_out.join(", ")));
+    pub fn backup_gaps(&self, time: &dyn Fn(model::Timestamp) -> String) -> Vec<Notice> {
+        let left_out = (!self.left_out.is_empty()).then(|| {
+            notice![
+                "A restore does not bring back ",
+                self.list(&self.left_out, ", "),
+                "."
+            ]
+        });
+
         let replaced = self.anonymous_volumes.iter().filter_map(|one| {
             let backup = one.replaced_backup.as_ref()?;
-            Some(format!(
-                "{} has a new anonymous volume at {}. The previous volume was larger, and was saved {} in the snapshot {:.8}.",
-                one.mounted.member,
+            Some(Notice::member(&one.mounted.member).and(format!(
+                " has a new anonymous volume at {}. The previous volume was larger, and was saved {} in the \
+                 snapshot {:.8}.",
                 one.mounted.target,
                 time(backup.time),
                 backup.snapshot
-            ))
+            )))
         });
+
         let shared = self.shared_volumes.iter().map(|(volume, others)| {
-            format!(
-                "A restore replaces the whole volume {volume}, also for {}. To restore one folder, use bramble files put-back.",
-                model::first_names(others)
-            )
+            notice![
+                "A restore replaces the whole volume ",
+                Notice::volume(volume),
+                ", also for ",
+                Notice::first(others.iter().map(|app| Notice::app(app))),
+                ". To restore one folder, use bramble files put-back.",
+            ]
         });
+
         left_out.into_iter().chain(replaced).chain(shared).collect()
     }
 
     /// The reasons not to rely on its last backup, as sentences.
-    pub fn backup_warnings(&self, now: model::Timestamp) -> Vec<String> {
+    pub fn backup_warnings(&self, now: model::Timestamp) -> Vec<Notice> {
         let old = (!self.old_backups.is_empty()).then(|| {
-            format!(
-                "There is no recent backup of {}.",
-                model::first_names(&self.old_backups)
-            )
+            let volumes = Notice::first(self.old_backups.iter().map(|title| self.titled(title)));
+            notice!["There is no recent backup of ", volumes, "."]
         });
+
         let shrunk = self.shrunk_volumes.iter().map(|title| {
-            format!(
-                "{title} has lost much of its files. The backup from before is held: see bramble backup ls."
-            )
+            self.titled(title)
+                .and(" has lost much of its files. The backup from before is held: see bramble backup ls.")
         });
+
         let proof = self.app.rehearsals.as_ref().filter(|last| last.is_proof_old(now));
-        let proof = proof.map(|_| "The last proof is old: rehearse the backup again.".to_owned());
+        let proof = proof.map(|_| "The last proof is old: rehearse the backup again.".into());
+
         old.into_iter().chain(shrunk).chain(proof).collect()
     }
 
@@ -389,11 +441,16 @@ impl AppStatus {
     }
 
     /// [`Self::survives`] as a sentence, with the reasons.
-    pub fn survival(&self) -> String {
-        match (self.risks.is_empty(), self.lacks_managers) {
-            (true, false) => "It would survive the loss of a board.".to_owned(),
-            (true, true) => "It would survive the loss of a worker. With fewer than three managers, a lost manager needs your help.".to_owned(),
-            (false, _) => format!("It would not survive the loss of a board: {}.", self.risks.join("; ")),
+    pub fn survival(&self) -> Notice {
+        if !self.risks.is_empty() {
+            let risks = self.list(&self.risks, "; ");
+            return notice!["It would not survive the loss of a board: ", risks, "."];
         }
+        if self.lacks_managers {
+            return "It would survive the loss of a worker. With fewer than three managers, a lost manager \
+                    needs your help."
+                .into();
+        }
+        "It would survive the loss of a board.".into()
     }
 }

@@ -1,6 +1,7 @@
 //! Whether an app sleeps while it is idle.
 
 use crate::AppStatus;
+use model::{Mention, Notice, notice};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -16,6 +17,9 @@ pub struct AppSleep {
     pub is_asleep: bool,
     /// The reason why the app can't sleep, as a phrase. While sleep is off, only reasons in its specs count.
     pub obstacle: Option<String>,
+    /// The objects that the obstacle names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub mentions: Vec<Mention>,
 }
 
 impl AppSleep {
@@ -37,17 +41,21 @@ impl AppStatus {
     }
 
     /// The app's sleep as a sentence; none if sleep is off.
-    pub fn sleep_notice(&self) -> Option<String> {
-        let (name, time) = (&self.app.name, AppSleep::time_in_words(self.sleep.idle_seconds?));
-        Some(match &self.sleep.obstacle {
-            Some(obstacle) => {
-                format!("{name} is set to sleep after {time} without use, but stays awake while {obstacle}.")
-            }
+    pub fn sleep_notice(&self) -> Option<Notice> {
+        let time = AppSleep::time_in_words(self.sleep.idle_seconds?);
+        let state = match &self.sleep.obstacle {
+            Some(obstacle) => notice![
+                format!(" is set to sleep after {time} without use, but stays awake while "),
+                Notice::new(obstacle, &self.sleep.mentions),
+                "."
+            ],
             None if self.is_asleep() => {
-                format!("{name} is sleeping, as it does after {time} without use. The next request wakes it.")
+                format!(" is sleeping, as it does after {time} without use. The next request wakes it.")
+                    .into()
             }
-            None => format!("{name} sleeps after {time} without use."),
-        })
+            None => format!(" sleeps after {time} without use.").into(),
+        };
+        Some(Notice::app(&self.app.name).and(state))
     }
 }
 

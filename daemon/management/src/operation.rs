@@ -27,7 +27,7 @@ pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Trans
 pub use system::*;
 pub use updates::*;
 
-use model::{BackupPlace, Meta, NodeId, OperationId, ServiceId};
+use model::{BackupPlace, Mention, Meta, NodeId, Notice, OperationId, ServiceId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -48,6 +48,9 @@ pub struct Operation {
     /// The same for people: `move db from board-1 to board-2`.
     #[serde(default)]
     pub title: String,
+    /// The objects that the title names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mentions: Vec<Mention>,
     /// True if the leader started it by itself.
     #[serde(default)]
     pub is_automatic: bool,
@@ -70,12 +73,19 @@ pub struct Operation {
 
 impl Operation {
     /// An operation that has not begun.
-    pub fn new(id: OperationId, spec: OperationSpec, title: String, now: model::Timestamp) -> Self {
+    pub fn new(
+        id: OperationId,
+        spec: OperationSpec,
+        title: impl Into<Notice>,
+        now: model::Timestamp,
+    ) -> Self {
+        let Notice { text, mentions } = title.into();
         Self {
             id,
             meta: Meta::new(now),
             spec,
-            title,
+            title: text,
+            mentions,
             is_automatic: false,
             parent: None,
             merged: Vec::new(),
@@ -83,6 +93,11 @@ impl Operation {
             status: OperationStatus::default(),
             progress: None,
         }
+    }
+
+    /// The title with its mentions.
+    pub fn notice(&self) -> Notice {
+        Notice::new(&self.title, &self.mentions)
     }
 
     /// Removes what only administrators may see: every role may list operations.

@@ -1,7 +1,7 @@
 //! The backups from which an app can continue after the loss of a board. The leader's chooser starts from these offers, and the page shows them.
 
 use crate::{AppAnonymousVolume, AppStatus, AppVolume};
-use model::{BackupPlace, Timestamp, VolumeBackup, first_names};
+use model::{BackupPlace, Notice, Timestamp, VolumeBackup, notice};
 
 /// A place that can be reached, and has a backup of each lost volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,49 +90,68 @@ impl AppStatus {
     }
 
     /// The data that the app loses if it continues from these backups, as sentences; empty if it loses none.
-    pub fn recovery_loss(&self, offer: &RecoveryOffer, time: &dyn Fn(Timestamp) -> String) -> Vec<String> {
-        let loss = |(name, backup): &(String, VolumeBackup)| {
-            format!("All changes to {name} since {} are lost.", time(backup.time))
+    pub fn recovery_loss(&self, offer: &RecoveryOffer, time: &dyn Fn(Timestamp) -> String) -> Vec<Notice> {
+        let loss = |title: Notice, backup: &VolumeBackup| {
+            notice![
+                "All changes to ",
+                title,
+                " since ",
+                time(backup.time),
+                " are lost."
+            ]
         };
-        let mut lines: Vec<String> = offer.backups.iter().map(loss).collect();
-        lines.extend(self.lost_anonymous().map(|one| {
-            let title = format!("{} of {}", one.mounted.target, one.mounted.member);
-            match one.volume.backup_at(offer.place) {
-                Some(backup) => loss(&(title, backup.clone())),
-                None => format!(
-                    "{title} has no backup at the {}, and starts empty.",
-                    offer.place.title()
-                ),
-            }
-        }));
+        let named = offer
+            .backups
+            .iter()
+            .map(|(name, backup)| loss(Notice::volume(name), backup));
+        let anonymous = self
+            .lost_anonymous()
+            .map(|one| match one.volume.backup_at(offer.place) {
+                Some(backup) => loss(one.title(), backup),
+                None => notice![
+                    one.title(),
+                    " has no backup at the ",
+                    offer.place.title(),
+                    ", and starts empty."
+                ],
+            });
+        let mut lines: Vec<Notice> = named.chain(anonymous).collect();
         if lines.is_empty() {
             return lines;
         }
+
         let shrunk = self
             .titled_volumes()
-            .filter(|(title, volume)| volume.is_lost && self.shrunk_volumes.contains(title));
+            .filter(|(title, volume)| volume.is_lost && self.shrunk_volumes.contains(&title.text));
         lines.extend(shrunk.map(|(title, _)| {
-format!("{title} had lost much of its files, so this backup may lack them. An earlier backup is held: see bramble backup ls.")
-}));
+            title.and(
+                " had lost much of its files, so this backup may lack them. An earlier backup is held: see \
+                 bramble backup ls.",
+            )
+        }));
+
         let kept = self.volumes.iter().filter(|volume| !volume.is_lost);
         let kept: Vec<String> = kept.map(|volume| volume.name.clone()).collect();
         if !kept.is_empty() {
-            lines.push(format!(
-                "The newer data in {} stays, and may not match.",
-                first_names(&kept)
-            ));
+            lines.push(notice![
+                "The newer data in ",
+                Notice::volumes(&kept),
+                " stays, and may not match."
+            ]);
         }
+
         let others = BackupPlace::ALL
             .into_iter()
             .filter_map(|place| self.recovery_at(place));
         for other in others.filter(|other| other.time() > offer.time()) {
             let (place, saved) = (other.place.title(), time(other.time().unwrap_or_default()));
-            lines.push(match self.absent_board(other.place) {
+            let newer = match self.absent_board(other.place) {
                 Some(board) => format!(
                     "The {place} has a newer backup, of {saved}. To get that, plug its disk from {board} into another board first."
                 ),
                 None => format!("The {place} has a newer backup, of {saved}."),
-            });
+            };
+            lines.push(newer.into());
         }
         lines
     }
@@ -141,6 +160,11 @@ format!("{title} had lost much of its files, so this backup may lack them. An ea
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn losses(status: &AppStatus, offer: &RecoveryOffer) -> Vec<String> {
+        let lines = status.recovery_loss(offer, &|time| time.as_second().to_string());
+        lines.into_iter().map(|line| line.text).collect()
+    }
 
     /// An app whose lost volume has backups at these seconds.
     fn status(first: Option<i64>, second: Option<i64>, absent: &[BackupPlace]) -> AppStatus {
@@ -190,7 +214,7 @@ mod tests {
         });
         assert_eq!(places(&status), [BackupPlace::Second]);
         assert_eq!(
-            status.recovery_loss(&status.recovery_offers()[0], &|time| time.as_second().to_string()),
+            losses(&status, &status.recovery_offers()[0]),
             ["All changes to /data of db since 2 are lost."]
         );
     }
@@ -198,8 +222,7 @@ mod tests {
     #[test]
     fn a_newer_backup_at_the_other_place_is_named() {
         let told = |status: AppStatus| {
-            let lines =
-                status.recovery_loss(&status.recovery_offers()[0], &|time| time.as_second().to_string());
+            let lines = losses(&status, &status.recovery_offers()[0]);
             lines[1..].join(" ")
         };
         assert_eq!(told(status(Some(2), Some(1), &[])), "");
@@ -226,7 +249,7 @@ mod tests {
                 shrunk_volumes: vec!["db".to_owned()],
                 ..AppStatus::default()
             };
-            let loss = status.recovery_loss(&offer, &|_| String::new()).concat();
+            let loss = losses(&status, &offer).concat();
             assert_eq!(loss.contains("had lost much"), is_lost);
         }
     }

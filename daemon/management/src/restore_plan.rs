@@ -4,7 +4,7 @@
 //! name their snapshots, so a backup that is made in between does not change what the user has agreed to.
 
 use crate::OperationSpec;
-use model::{BackupPlace, NodeId, Snapshot};
+use model::{BackupPlace, Mention, NodeId, Notice, Snapshot};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -148,25 +148,34 @@ pub struct RestoreNotice {
     pub volume: Option<String>,
     /// The fact and its remedy, as sentences.
     pub text: String,
+    /// The objects that the text names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mentions: Vec<Mention>,
 }
 
 impl RestoreNotice {
     /// A notice about the whole plan.
-    pub fn new(kind: RestoreNoticeKind, text: String) -> Self {
+    pub fn new(kind: RestoreNoticeKind, text: impl Into<Notice>) -> Self {
+        let Notice { text, mentions } = text.into();
         Self {
             kind,
             volume: None,
             text,
+            mentions,
         }
     }
 
     /// A notice about one volume.
-    pub fn about(volume: &str, kind: RestoreNoticeKind, text: String) -> Self {
+    pub fn about(volume: &str, kind: RestoreNoticeKind, text: impl Into<Notice>) -> Self {
         Self {
-            kind,
             volume: Some(volume.to_owned()),
-            text,
+            ..Self::new(kind, text)
         }
+    }
+
+    /// The text with its mentions.
+    pub fn notice(&self) -> Notice {
+        Notice::new(&self.text, &self.mentions)
     }
 }
 

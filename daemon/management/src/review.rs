@@ -1,5 +1,6 @@
 //! The leader's review of a change of an app: its consequences, as values. `plan::review` finds them.
 
+use model::{Mention, Notice};
 use serde::{Deserialize, Serialize};
 
 /// What a change does to an app's data, images, exposure or access.
@@ -20,6 +21,9 @@ pub struct Consequence {
     pub lost_data: Option<String>,
     /// The consequence for the user, without the service's name and the final full stop.
     pub text: String,
+    /// The objects that the text names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mentions: Vec<Mention>,
 }
 
 /// A kind of [`Consequence`].
@@ -72,6 +76,24 @@ pub enum Verdict {
 }
 
 impl Consequence {
+    /// A consequence that concerns no single service.
+    pub fn new(kind: ConsequenceKind, verdict: Verdict, subject: &str, text: impl Into<Notice>) -> Self {
+        let Notice { text, mentions } = text.into();
+        Self {
+            kind,
+            verdict,
+            subject: subject.to_owned(),
+            text,
+            mentions,
+            ..Self::default()
+        }
+    }
+
+    /// The text with its mentions.
+    pub fn notice(&self) -> Notice {
+        Notice::new(&self.text, &self.mentions)
+    }
+
     /// The name by which a client agrees to it.
     pub fn key(&self) -> String {
         let service = self.service.as_deref().unwrap_or_default();

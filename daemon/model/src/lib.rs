@@ -143,6 +143,7 @@ pub use monitoring::condition::{
 };
 pub use monitoring::history::*;
 pub use monitoring::last_known::{KnownApp, LastKnown};
+pub use monitoring::notice::{Mention, MentionKind, Notice};
 pub use monitoring::{alert, board, usage, usage_history};
 
 pub use formats::file::{FileKey, UnknownKind};

@@ -3,7 +3,7 @@
 //! The leader's review and its conditions apply these rules. So do clients, under a leader that has no review.
 
 use crate::{LabelOptions, folder};
-use model::{Mount, ServiceSpec};
+use model::{Mount, Notice, ServiceSpec, notice};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
@@ -25,29 +25,34 @@ pub struct OtherData {
     pub after: Option<String>,
 }
 
-/// `volume NAME` or `folder PATH`.
-pub fn data_title(source: &str) -> String {
-    let kind = if source.starts_with('/') {
-        "folder"
-    } else {
-        "volume"
-    };
-    format!("{kind} {source}")
+impl OtherData {
+    /// The loss for people.
+    pub fn notice(&self) -> Notice {
+        let the = |source: &str| Notice::data(source).with_noun("the");
+        let instead = self
+            .after
+            .as_deref()
+            .map(|after| notice!["it gets ", the(after), ", and "]);
+
+        notice![
+            format!("the program no longer finds its files at {}: ", self.target),
+            instead.unwrap_or_default(),
+            "the files stay in ",
+            the(&self.before),
+        ]
+    }
 }
 
 impl fmt::Display for OtherData {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (target, before) = (&self.target, data_title(&self.before));
-        write!(out, "the program no longer finds its files at {target}: ")?;
-        match &self.after {
-            Some(after) => write!(
-                out,
-                "it gets the {}, and the files stay in the {before}",
-                data_title(after)
-            ),
-            None => write!(out, "the files stay in the {before}"),
-        }
+        out.write_str(&self.notice().text)
     }
+}
+
+/// Says that no program of an app mounts this volume or folder any more.
+pub fn abandoned_data(source: &str) -> Notice {
+    let data = Notice::data(source).with_noun("the");
+    notice!["The app no longer uses ", data, ". Its files stay there"]
 }
 
 fn mounts(spec: &ServiceSpec) -> impl Iterator<Item = &Mount> {
@@ -131,19 +136,20 @@ pub fn shared_volumes(spec: &ServiceSpec) -> Vec<String> {
 }
 
 /// The risk and the remedy, if `after` gives a volume several writers that it did not have with `before`.
-pub fn new_writers(before: Option<&ServiceSpec>, after: &ServiceSpec) -> Option<String> {
+pub fn new_writers(before: Option<&ServiceSpec>, after: &ServiceSpec) -> Option<Notice> {
     let known = before.map(shared_volumes).unwrap_or_default();
     let mut volumes = shared_volumes(after);
     volumes.retain(|name| !known.contains(name));
-    (!volumes.is_empty()).then(|| format!("{}; {WRITERS_ADVICE}", several_writers(&volumes)))
+    (!volumes.is_empty()).then(|| notice![several_writers(&volumes), "; ", WRITERS_ADVICE])
 }
 
 /// The risk of [`shared_volumes`].
-pub fn several_writers(volumes: &[String]) -> String {
-    format!(
-        "several replicas write to the volume {}, so a database would lose or corrupt data",
-        model::first_names(volumes)
-    )
+pub fn several_writers(volumes: &[String]) -> Notice {
+    notice![
+        "several replicas write to ",
+        Notice::volumes(volumes).with_noun("the volume"),
+        ", so a database would lose or corrupt data"
+    ]
 }
 
 /// The remedies for [`several_writers`].
@@ -190,7 +196,7 @@ mod tests {
     #[test]
     fn only_a_new_second_writer_is_reported() {
         let (one, two) = (spec(1, "db:/db"), spec(2, "db:/db"));
-        assert!(new_writers(Some(&one), &two).unwrap().contains("volume db"));
+        assert!(new_writers(Some(&one), &two).unwrap().text.contains("volume db"));
         assert!(new_writers(None, &two).is_some());
         assert_eq!(new_writers(Some(&two), &spec(3, "db:/db")), None);
         assert_eq!(new_writers(None, &spec(2, "db:/db:ro /anonymous")), None);

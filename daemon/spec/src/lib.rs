@@ -53,7 +53,7 @@ pub use confinement::{
 pub use constraint::{Constraint, ConstraintError};
 pub use data_mounts::{DataMount, data_mount, data_mounts, folder};
 pub use data_safety::{
-    DataPlaces, OtherData, SHARED_VOLUMES_LABEL, WRITERS_ADVICE, data_places, data_sources, data_title,
+    DataPlaces, OtherData, SHARED_VOLUMES_LABEL, WRITERS_ADVICE, abandoned_data, data_places, data_sources,
     new_writers, other_data, several_writers, shared_volumes,
 };
 pub use dirty::{is_dirty, touches_tasks};

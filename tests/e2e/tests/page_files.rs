@@ -24,6 +24,9 @@ fn files_are_uploaded_edited_and_put_back() -> Result<()> {
     let volume = &photos_on(lab.board(2))?;
     let browser = &mut page::open(lab, lab.board(1))?;
     lab.part("a text", || a_text_is_edited_and_put_back(lab, browser, volume))?;
+    lab.part("a folder's name", || {
+        activity_keeps_a_folders_name(lab, browser, volume)
+    })?;
     lab.part("HTML and SVG", || markup_never_runs(browser, volume))?;
     lab.part("a dropped folder", || {
         a_dropped_folder_keeps_its_empty_folders(browser, volume)
@@ -75,6 +78,24 @@ fn a_text_is_edited_and_put_back(lab: &Lab, browser: &mut Browser, volume: &Path
         "the backup's file is not back"
     );
     Ok(())
+}
+
+/// The name has a word that the page avoids in the cluster's own sentences.
+fn activity_keeps_a_folders_name(lab: &Lab, browser: &mut Browser, volume: &Path) -> Result<()> {
+    let folder = volume.join("Week 3 tasks");
+    fs::create_dir(&folder)?;
+    fs::write(folder.join("list"), "a")?;
+    bramble(lab.board(1), &["backup", "photos"]).ok()?;
+
+    bramble(
+        lab.board(1),
+        &["files", "put-back", "photos:/Week 3 tasks", "--replace"],
+    )
+    .ok()?;
+
+    page::go(browser, "/activity")?;
+    browser.sees("Week 3 tasks: done")?;
+    Ok(fs::remove_dir_all(folder)?)
 }
 
 fn markup_never_runs(browser: &mut Browser, volume: &Path) -> Result<()> {

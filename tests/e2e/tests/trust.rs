@@ -150,7 +150,7 @@ fn only_administrators_open_a_service(lab: &Lab, manager: &Board, worker: &Board
     docker(worker, &format!("service {open}"))?;
     history_has(
         manager,
-        &format!("opened to the internet, by the socket of {}", worker.name()),
+        &format!("opened to the internet, by a command on {}", worker.name()),
     )?;
     ann("update -d --label-add note=mine blog").ok()?;
     history_has(manager, "updated, by ann (deploy)")?;

@@ -135,25 +135,17 @@ pub(crate) fn left_behind(before: &Places, wanted: &Wanted) -> Vec<Consequence> 
     let (mut questions, mut unnamed) = (Vec::new(), abandoned(before, wanted));
     for (service, change) in changes(before, wanted) {
         unnamed.retain(|source| *source != change.before);
+        let kind = ConsequenceKind::OtherData;
         questions.push(Consequence {
-            kind: ConsequenceKind::OtherData,
-            verdict: Verdict::Question,
             service: Some(service.spec.name.clone()),
-            text: change.to_string(),
-            subject: change.target,
-            lost_data: Some(change.before),
+            lost_data: Some(change.before.clone()),
+            ..Consequence::new(kind, Verdict::Question, &change.target, change.notice())
         });
     }
-    questions.extend(unnamed.into_iter().map(|source| Consequence {
-        kind: ConsequenceKind::AbandonedData,
-        verdict: Verdict::Question,
-        service: None,
-        text: format!(
-            "The app no longer uses the {}. Its files stay there",
-            spec::data_title(&source)
-        ),
-        subject: source,
-        lost_data: None,
+
+    questions.extend(unnamed.into_iter().map(|source| {
+        let text = spec::abandoned_data(&source);
+        Consequence::new(ConsequenceKind::AbandonedData, Verdict::Question, &source, text)
     }));
     questions
 }

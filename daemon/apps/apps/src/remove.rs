@@ -7,7 +7,7 @@ use client::ApiClient;
 use client::operations::{Watch, check_done, retry};
 use management::{AppStatus, OperationSpec, RemoveApp};
 use model::errdefs::Error;
-use model::{OperationId, PROJECT_LABEL, STACK_LABEL, Service};
+use model::{Notice, OperationId, PROJECT_LABEL, STACK_LABEL, Service, notice};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
@@ -30,18 +30,22 @@ pub struct AppVolumes {
 
 impl AppVolumes {
     /// What deleting the app's volumes does, as sentences.
-    pub fn consequences(&self) -> Vec<String> {
-        let deleted = match self.own.is_empty() {
-            true => "The app has no volume of its own to delete.".to_owned(),
-            false => format!(
-                "These volumes are deleted, with all their files: {}.",
-                self.own.join(", ")
-            ),
+    pub fn consequences(&self) -> Vec<Notice> {
+        let deleted = if self.own.is_empty() {
+            "The app has no volume of its own to delete.".into()
+        } else {
+            let own = Notice::join(self.own.iter().map(|name| Notice::volume(name)), ", ");
+            notice!["These volumes are deleted, with all their files: ", own, "."]
         };
-        let kept = self
-            .shared
-            .iter()
-            .map(|(volume, other)| format!("The volume {volume} stays, as {other} uses it too."));
+
+        let kept = self.shared.iter().map(|(volume, other)| {
+            notice![
+                Notice::volume(volume).with_noun("The volume"),
+                " stays, as ",
+                other,
+                " uses it too."
+            ]
+        });
         [deleted].into_iter().chain(kept).collect()
     }
 }

@@ -18,7 +18,7 @@ pub(crate) fn complete(wanted: &mut Wanted, file: &str, cluster: &Cluster) -> Ve
             let text = format!(
                 "{key}: with start-first, two tasks would write to the {} at once, so the old task stops first. If the program is made \
                  for shared files, add {}: \"true\" under deploy.labels.",
-                spec::data_title(&data),
+                model::Notice::data(&data),
                 spec::SHARED_VOLUMES_LABEL
             );
             let line = lines::of_key(file, &["services", key, "deploy"], "start-first");

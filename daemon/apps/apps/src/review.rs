@@ -7,7 +7,7 @@ use crate::{capacity, deployment, lines};
 use client::ApiClient;
 use management::{Consequence, ConsequenceKind, DeployedService, DeploymentReview, Verdict, api};
 use model::errdefs::Error;
-use model::{Service, ServiceSpec};
+use model::{Notice, Service, ServiceSpec, notice};
 
 /// Adds the leader's review to a check. `before`: the places of the app's data.
 pub(crate) async fn add(api: &ApiClient, check: &mut Check, before: &Places) -> Result<(), Error> {
@@ -93,11 +93,9 @@ fn problem(check: &Check, consequence: &Consequence) -> Problem {
         Verdict::Question => Severity::Question,
         Verdict::Refusal => Severity::Error,
     };
-    let text = consequence.text.trim_end_matches('.');
-    let text = match key.or(name) {
-        Some(owner) => format!("{owner}: {text}."),
-        None => format!("{text}."),
-    };
+    let owner = key.or(name).map(|owner| format!("{owner}: "));
+    let text = Notice::new(consequence.text.trim_end_matches('.'), &consequence.mentions);
+    let text = notice![owner.unwrap_or_default(), text, "."];
     Problem::new(severity, line, text)
 }
 
@@ -169,12 +167,8 @@ mod tests {
             (ConsequenceKind::AbandonedData, Verdict::Question, "a_old"),
         ];
         let named = named.map(|(kind, verdict, subject)| Consequence {
-            kind,
-            verdict,
             service: Some("a_web".to_owned()),
-            subject: subject.to_owned(),
-            lost_data: None,
-            text: subject.to_owned(),
+            ..Consequence::new(kind, verdict, subject, subject)
         });
         assert_eq!(
             shown(Some(named.to_vec())),

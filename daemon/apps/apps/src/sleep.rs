@@ -62,7 +62,7 @@ pub async fn set_sleep(api: &ApiClient, name: &str, value: Option<&str>) -> Resu
     };
     let notice = status(api, name).await?.and_then(|app| app.sleep_notice());
     Ok(match notice {
-        Some(notice) => notice + reservation_notice(&members),
+        Some(notice) => notice.text + reservation_notice(&members),
         None => format!("{name} stays awake."),
     })
 }

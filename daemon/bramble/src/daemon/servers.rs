@@ -87,7 +87,7 @@ impl Sockets {
         tasks.spawn("server for other boards", boards);
         // Every client that can open the socket is an administrator.
         let owner = Client {
-            author: Some(format!("the socket of {}", node.config.hostname)),
+            author: Some(format!("a command on {}", node.config.hostname)),
             ..Client::local()
         };
         let local = server::for_client(server::router_with(adapter, Arc::new(builder), uploads), owner);

@@ -1,6 +1,7 @@
 //! The fields of an app's settings, and the user's edits of them. Pure; `assets/edits.js` tracks the edits.
 
 use crate::form::Fields;
+use crate::names::Names;
 use model::{ServiceSpec, UPDATE_LABEL};
 use spec::owner_settings::REACH_LABEL;
 use std::collections::{BTreeMap, BTreeSet};
@@ -143,7 +144,7 @@ impl Edit {
     }
 
     /// The question to ask if this edit would overwrite a change that the user has not seen.
-    pub fn conflict(&self, current: &ServiceSpec) -> Option<String> {
+    pub fn conflict(&self, names: &Names, current: &ServiceSpec) -> Option<String> {
         let now = match self.setting {
             Setting::Environment => self.conflicting_variables(current)?,
             setting => Some(setting.value(current)).filter(|now| *now != self.was && *now != self.typed)?,
@@ -151,7 +152,7 @@ impl Edit {
         Some(format!(
             "While you were editing, the {} of {} changed to \"{now}\". Your entry would replace that.",
             self.setting.names().1,
-            self.service
+            names.member(&self.service)
         ))
     }
 
@@ -195,7 +196,11 @@ mod tests {
     fn only_a_third_value_is_a_conflict() {
         let edit = edits("a:image=web:2&was:a:image=web:1").remove(0);
         for (image, expected) in [("web:1@sha256:12", false), ("web:2", false), ("web:3", true)] {
-            assert_eq!(edit.conflict(&service(image, &[])).is_some(), expected, "{image}");
+            assert_eq!(
+                edit.conflict(&Names::default(), &service(image, &[])).is_some(),
+                expected,
+                "{image}"
+            );
         }
     }
 
@@ -203,9 +208,11 @@ mod tests {
     fn variables_are_merged_by_name() {
         let edit = edits("was:a:environment=A=1%0AB=1%0AC=1&a:environment=A=2%0D%0AB=1").remove(0);
         let changed = service("web", &["A=1", "B=9", "C=1", "D=two\nlines"]);
-        assert_eq!(edit.conflict(&changed), None);
+        assert_eq!(edit.conflict(&Names::default(), &changed), None);
         assert_eq!(edit.merged_variables(&changed), ["B=9", "D=two\nlines", "A=2"]);
-        let question = edit.conflict(&service("web", &["B=9", "C=7"])).unwrap();
+        let question = edit
+            .conflict(&Names::default(), &service("web", &["B=9", "C=7"]))
+            .unwrap();
         assert!(question.contains("\"no A, C=7\""), "{question}");
     }
 }

@@ -1,6 +1,7 @@
 //! The user's consent to the consequences of a change that has no plan. Pure; `assets/forms.js` asks the question.
 
 use crate::form::Reply;
+use crate::names::Names;
 use management::{Consequence, Verdict};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -23,12 +24,13 @@ pub(crate) fn ask(risks: &[String], stops_scripts: bool, agreed: Option<&str>) -
 }
 
 /// [`ask`] for the leader's review.
-pub(crate) fn question(consequences: &[Consequence], agreed: Option<&str>) -> Option<Reply> {
-    question_with(Vec::new(), consequences, agreed)
+pub(crate) fn question(names: &Names, consequences: &[Consequence], agreed: Option<&str>) -> Option<Reply> {
+    question_with(names, Vec::new(), consequences, agreed)
 }
 
 /// [`question`], after other risks that also stop a script.
 pub(crate) fn question_with(
+    names: &Names,
     mut risks: Vec<String>,
     consequences: &[Consequence],
     agreed: Option<&str>,
@@ -38,22 +40,23 @@ pub(crate) fn question_with(
         consequences
             .iter()
             .filter(|one| one.verdict > Verdict::Update)
-            .map(sentence),
+            .map(|one| sentence(names, one)),
     );
     ask(&risks, stops_scripts, agreed)
 }
 
 /// The message of a change that was made, followed by its consequences.
-pub(crate) fn told(done: String, consequences: &[Consequence]) -> String {
+pub(crate) fn told(names: &Names, done: String, consequences: &[Consequence]) -> String {
     consequences
         .iter()
-        .fold(done, |text, one| format!("{text} {}", sentence(one)))
+        .fold(done, |text, one| format!("{text} {}", sentence(names, one)))
 }
 
-fn sentence(consequence: &Consequence) -> String {
+fn sentence(names: &Names, consequence: &Consequence) -> String {
+    let text = names.say(&consequence.notice());
     match consequence.service.as_deref() {
-        None | Some("") => format!("{}.", consequence.text),
-        Some(service) => format!("{service}: {}.", consequence.text),
+        None | Some("") => format!("{text}."),
+        Some(service) => format!("{}: {text}.", names.member(service)),
     }
 }
 
@@ -67,7 +70,7 @@ mod tests {
             text: text.to_owned(),
             ..Consequence::default()
         };
-        match question(&[consequence], agreed) {
+        match question(&Names::default(), &[consequence], agreed) {
             Some(Reply::Question(_, token)) => Some(token),
             _ => None,
         }

@@ -5,7 +5,7 @@
 use crate::refusal::readable;
 use crate::rows::short_image;
 use model::errdefs::Reason;
-use model::{Task, Timestamp};
+use model::{Condition, ConditionKind, Download, Notice, Task, Timestamp, notice};
 
 /// The next step after a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub(crate) enum Remedy {
 }
 
 /// The cause of a task's failure; none if it has no error, or only waits: for its image, a backoff or another service.
-pub(crate) fn cause(task: &Task) -> Option<(String, Remedy)> {
+pub(crate) fn cause(task: &Task, conditions: &[Condition]) -> Option<(Notice, Remedy)> {
     let error = task.status.err.as_deref().filter(|error| !error.is_empty())?;
     let container = task.spec.container_spec.as_ref();
     let image = short_image(
@@ -40,7 +40,8 @@ pub(crate) fn cause(task: &Task) -> Option<(String, Remedy)> {
         .container_status
         .as_ref()
         .map_or(0, |status| status.exit_code);
-    Some(match task.status.reason {
+
+    let (text, remedy) = match task.status.reason {
         Some(Reason::Backoff | Reason::Pulling | Reason::WaitsForService) => return None,
         Some(Reason::ImageNotFound) => (format!("Image not found: {image}."), Remedy::Image),
         Some(Reason::PullDenied) => (
@@ -66,13 +67,22 @@ pub(crate) fn cause(task: &Task) -> Option<(String, Remedy)> {
             format!("No board can run it{}.", after("no suitable node")),
             Remedy::Boards,
         ),
-        // The later sentences advise commands, for which the service's condition has a button.
-        Some(Reason::WaitsForData) => (
-            format!("It waits: {}.", error.split(". ").next().unwrap_or(error)),
-            Remedy::Storage,
-        ),
+        Some(Reason::WaitsForData) => return Some((data_wait(task, error, conditions), Remedy::Storage)),
         _ => (readable(error.to_owned(), None), Remedy::Log),
-    })
+    };
+    Some((text.into(), remedy))
+}
+
+/// The data that a task waits for. The task's error also advises commands, for which the service's condition has a button.
+fn data_wait(task: &Task, error: &str, conditions: &[Condition]) -> Notice {
+    let is_own = |one: &&Condition| {
+        one.kind == ConditionKind::WaitsForData && one.subject.id == task.service_id.as_str()
+    };
+
+    match conditions.iter().find(is_own) {
+        Some(condition) => notice!["The program can't start, as ", condition.notice(), "."],
+        None => notice!["It waits: ", error, "."],
+    }
 }
 
 /// The sentence for a task that waits for another service, as it should.
@@ -85,21 +95,18 @@ pub(crate) fn wait(task: &Task) -> Option<String> {
         .map(|error| format!("It {error}."))
 }
 
-/// The progress of a task's download, such as `Downloading: 17 of 209 MB.`, with its two numbers.
-pub(crate) fn download(task: &Task) -> Option<(String, Option<(f64, f64)>)> {
-    let is_pulling = task.is_wanted() && task.status.reason == Some(Reason::Pulling);
-    let progress = task
-        .status
-        .err
-        .as_deref()
-        .filter(|_| is_pulling)?
-        .rsplit(": ")
-        .next()?;
-    let mut numbers = progress.split(' ').filter_map(|word| word.parse().ok());
-    Some((
-        format!("Downloading: {progress}."),
-        numbers.next().zip(numbers.next()),
-    ))
+/// The progress of a task's preparation, such as `Downloading: 17 of 209 MB.`, with a download's numbers.
+pub(crate) fn preparation(task: &Task) -> Option<(String, Option<Download>)> {
+    if !task.is_wanted() || task.status.reason != Some(Reason::Pulling) {
+        return None;
+    }
+
+    // A task that waits for a volume has no numbers, nor has a task on a board of the previous release.
+    let note = match task.status.download {
+        Some(download) => format!("Downloading: {download}."),
+        None => format!("Starting: {}.", task.status.err.as_deref()?),
+    };
+    Some((note, task.status.download))
 }
 
 /// When the next of these tasks starts, if it waits out a backoff.
@@ -170,30 +177,36 @@ mod tests {
                 Remedy::Boards,
             ),
             (
-                "volume a is on b, which is down. Switch b on. If it is lost: bramble restore",
+                "volume a is on b, which is down",
                 Some("waits-for-data"),
                 "It waits: volume a is on b, which is down.",
                 Remedy::Storage,
             ),
             ("something new", None, "something new", Remedy::Log),
         ] {
-            assert_eq!(cause(&task(error, reason)), Some((said.to_owned(), remedy)));
+            assert_eq!(cause(&task(error, reason), &[]), Some((said.into(), remedy)));
         }
     }
 
     #[test]
-    fn a_download_has_its_numbers() {
-        let pulling = task("pulling db:17@sha256:1234: 17 of 209 MB", Some("pulling"));
-        assert_eq!(
-            download(&pulling),
-            Some(("Downloading: 17 of 209 MB.".to_owned(), Some((17.0, 209.0))))
-        );
+    fn only_a_task_with_numbers_is_downloading() {
+        let mut preparing = task("volume db opens in 5 of 10 s", Some("pulling"));
+        let note = "Starting: volume db opens in 5 of 10 s.";
+        assert_eq!(preparation(&preparing), Some((note.to_owned(), None)));
+
+        let download = Some(Download {
+            current: 17_000_000,
+            total: 209_000_000,
+        });
+        preparing.status.download = download;
+        let note = "Downloading: 17 of 209 MB.";
+        assert_eq!(preparation(&preparing), Some((note.to_owned(), download)));
     }
 
     #[test]
     fn a_backoff_is_no_cause() {
         let waiting = task("backing off after 3 failures in a row", Some("backoff"));
-        assert_eq!(cause(&waiting), None);
+        assert_eq!(cause(&waiting, &[]), None);
         let at = |second| next_try(&[&waiting], Timestamp::from_second(second).unwrap());
         assert_eq!((at(0).as_deref(), at(20)), (Some("Next try in 20 s."), None));
     }

@@ -1,6 +1,5 @@
 //! Errors as the page shows them.
 
-use crate::names::Names;
 use axum::http::StatusCode;
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use model::errdefs::Error;
@@ -59,17 +58,6 @@ pub(crate) fn of_workflow(error: anyhow::Error) -> Error {
     }
 }
 
-impl Refusal {
-    /// The refusal with the owner's names. A mistake at a field quotes typed text, which must stay as it is.
-    pub fn in_words(self, names: Option<&Names>) -> Self {
-        let Some(names) = names.filter(|_| self.field.is_none()) else {
-            return self;
-        };
-        let text = names.words(&readable(self.error.to_string(), self.error.reason()));
-        Error::from_status(self.error.status(), text).into()
-    }
-}
-
 impl From<Error> for Refusal {
     fn from(error: Error) -> Self {
         Self { error, field: None }
@@ -122,17 +110,6 @@ mod tests {
         ] {
             assert_eq!(readable(text.to_owned(), None), shown);
         }
-    }
-
-    #[test]
-    fn a_refusal_names_the_app_unless_it_is_about_typed_text() {
-        let (error, names) = (
-            Error::Conflict("volume gitea_data is in use".to_owned()),
-            Names::default(),
-        );
-        let told = Refusal::from(error.clone()).in_words(Some(&names));
-        assert_eq!(told.error, Error::Conflict("Gitea's data is in use".to_owned()));
-        assert_eq!(at("name")(error.clone()).in_words(Some(&names)).error, error);
     }
 
     #[test]

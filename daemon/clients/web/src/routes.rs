@@ -50,16 +50,6 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(600);
 const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The largest form of an action, in bytes: an app's files, with every byte escaped.
 const MAX_ACTION: usize = 3 * apps::MAX_SOURCE;
-/// The path prefixes of actions whose messages name apps, services or volumes. Names of files, secrets and boards stay as they are.
-const ABOUT_APPS: [&str; 7] = [
-    STACK,
-    "/act/app",
-    "/act/containers",
-    "/act/git",
-    "/act/services",
-    "/act/storage",
-    "/act/updates",
-];
 
 /// The routers of the page's listeners.
 pub struct Routers {
@@ -272,9 +262,6 @@ async fn act(State(page): State<Arc<Page>>, request: Request) -> Result<Reply, R
             .await
             .map_err(Error::internal)?,
     );
-    // Read first, since the action may remove its app.
-    let is_about_app = ABOUT_APPS.iter().any(|start| path.starts_with(start));
-    let names = is_about_app.then(|| page.observer.names());
     let context = Context::new(page, role);
     // Spawned, so that the action completes if the browser disconnects.
     let done = tokio::spawn(async move {
@@ -283,17 +270,7 @@ async fn act(State(page): State<Arc<Page>>, request: Request) -> Result<Reply, R
         context.page.observer.note_change();
         done
     });
-    let done = done.await.map_err(Error::internal)?;
-    let reply = done.map_err(|refusal| refusal.in_words(names.as_ref()))?;
-    Ok(match (reply, names) {
-        (Reply::Said(message), Some(names)) => Reply::Said(names.words(&message)),
-        (Reply::Question(risks, token), Some(names)) => {
-            let risks: Vec<String> = risks.lines().map(|risk| names.words(risk)).collect();
-            Reply::Question(risks.join("\n"), token)
-        }
-        (Reply::Go(message, place), Some(names)) => Reply::Go(names.words(&message), place),
-        (reply, _) => reply,
-    })
+    done.await.map_err(Error::internal)?
 }
 
 /// Sets or removes the floating address.
@@ -319,7 +296,8 @@ async fn start(
     let spec = form.spec(&image)?;
     let typed: model::ServiceSpec = model::json::from_value(&spec).map_err(Error::internal)?;
     let consequences = Box::pin(apps::review_service(&engine, None, &typed)).await?;
-    if let Some(question) = consent::question(&consequences, form.agreed.as_deref()) {
+    let names = page.observer.names();
+    if let Some(question) = consent::question(&names, &consequences, form.agreed.as_deref()) {
         return Ok(question);
     }
     let created = engine.ask(Method::POST, "/services/create", Some(spec)).await;
@@ -327,7 +305,7 @@ async fn start(
     page.observer.note_change();
     let message = "It starts once the boards have pulled its image, which may take a few minutes.";
     Ok(Reply::Go(
-        consent::told(message.to_owned(), &consequences),
+        consent::told(&names, message.to_owned(), &consequences),
         link(&["apps"]),
     ))
 }

@@ -9,8 +9,8 @@ use management::{OperationState, Phase};
 use model::errdefs::Reason;
 use model::https::RouteStatus;
 use model::{
-    ConditionKind, Node, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, StartWait, Task,
-    TaskState, Timestamp, UpdateState,
+    ConditionKind, Node, Notice, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, StartWait,
+    Task, TaskState, Timestamp, UpdateState,
 };
 use spec::{LabelOptions, ServicePage};
 use std::collections::BTreeSet;
@@ -47,7 +47,7 @@ pub(crate) struct Row {
     /// Errors, and updates in progress.
     pub notes: Vec<String>,
     /// The part of its image that has arrived, and the whole.
-    pub download: Option<(f64, f64)>,
+    pub download: Option<model::Download>,
     /// The next step, if it fails. The last note is the cause then.
     pub remedy: Option<Remedy>,
 }
@@ -89,17 +89,18 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
             (level, text) = (Level::Bad, "half restored".to_owned());
         } else if let Some((cause, step)) = last_failure(state, &tasks, now) {
             (level, remedy) = (Level::Bad, Some(step));
-            notes.push(state.names.words(&cause));
+            notes.push(state.names.say(&cause));
         } else if wait.is_some() || tasks.iter().any(|task| is_starting(task)) {
             level = Level::Quiet;
-            let (note, numbers) = tasks.iter().find_map(|task| failure::download(task)).unzip();
-            notes.extend(note.or(wait.map(|wait| state.names.words(&format!("Starting: {wait}.")))));
+            let (note, numbers) = tasks.iter().find_map(|task| failure::preparation(task)).unzip();
+            let wait = wait.map(|wait| format!("Starting: {}.", state.names.say(&wait.notice())));
+            notes.extend(note.or(wait));
             download = numbers.flatten();
             if running.is_empty() {
                 STARTING.clone_into(&mut text);
             }
         } else if let Some(stalled) = tasks.iter().find_map(|task| failure::wait(task)) {
-            notes.push(state.names.words(&stalled));
+            notes.push(stalled);
         } else if update_level == Some(Level::Quiet) {
             // Between the end of one task and the start of the next.
             level = Level::Quiet;
@@ -146,7 +147,7 @@ fn is_half_restored(state: &ClusterState, service: &Service) -> bool {
 }
 
 /// The cause of the newest recent failure, with the time of the next try. `tasks`: the oldest first.
-fn last_failure(state: &ClusterState, tasks: &[&Task], now: Timestamp) -> Option<(String, Remedy)> {
+fn last_failure(state: &ClusterState, tasks: &[&Task], now: Timestamp) -> Option<(Notice, Remedy)> {
     // The next run of a job may be a day away.
     let recent = |task: &&&Task| {
         let age = now.as_second() - task.status.timestamp.as_second();
@@ -157,9 +158,9 @@ fn last_failure(state: &ClusterState, tasks: &[&Task], now: Timestamp) -> Option
         .rev()
         .filter(recent)
         .filter(|task| start_wait(state, task, now).is_none())
-        .find_map(|task| failure::cause(task))?;
+        .find_map(|task| failure::cause(task, &state.conditions))?;
     if let Some(next) = failure::next_try(tasks, now) {
-        cause = format!("{cause} {next}");
+        cause = cause.and(" ").and(next);
     }
     Some((cause, remedy))
 }

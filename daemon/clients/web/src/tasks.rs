@@ -52,10 +52,13 @@ fn row(state: &ClusterState, task: &Task, now: Timestamp) -> TaskRow {
     let container = status.container_status.as_ref().filter(|_| level == Level::Well);
     TaskRow {
         level,
-        state: match (start_wait(state, task, now), failure::cause(task)) {
+        state: match (
+            start_wait(state, task, now),
+            failure::cause(task, &state.conditions),
+        ) {
             _ if is_offline => "board offline".to_owned(),
-            (Some(wait), _) => state.names.words(&wait.to_string()),
-            (None, Some((cause, _))) => state.names.words(&cause),
+            (Some(wait), _) => state.names.say(&wait.notice()),
+            (None, Some((cause, _))) => state.names.say(&cause),
             (None, None) => status.state.to_string(),
         },
         place: board.unwrap_or_default(),

@@ -4,7 +4,7 @@ use crate::cluster::ClusterState;
 use crate::lookups::{Answer, Query};
 use crate::pending;
 use maud::{Markup, html};
-use model::{AccessRole, Secret, Timestamp};
+use model::{AccessRole, Notice, Secret, Timestamp};
 use serde::de::DeserializeOwned;
 
 /// The cluster as one user sees it at one moment.
@@ -35,9 +35,19 @@ impl View<'_> {
         self.state.names.title(app)
     }
 
-    /// A message, or the name of a service or volume, in the owner's words.
-    pub fn words(&self, text: &str) -> String {
-        self.state.names.words(text)
+    /// A notice in the owner's words.
+    pub fn say(&self, notice: &Notice) -> String {
+        self.state.names.say(notice)
+    }
+
+    /// The owner's name for a service or a container.
+    pub fn member_name(&self, name: &str) -> String {
+        self.state.names.member(name)
+    }
+
+    /// The owner's name for a volume.
+    pub fn volume_name(&self, name: &str) -> String {
+        self.state.names.volume(name)
     }
 
     /// The reply to a `GET` of the API, or else the note to show in its place.

@@ -3,8 +3,8 @@
 use crate::{PublicView, conditions, nodes, volumes};
 use management::{ImageUpdateStatus, Operation, OperationSpec, OperationState, Phase, Progress, StepEvent};
 use model::{
-    Condition, LocalVolume, ManagerStatus, Node, NodeId, NodeState, Reachability, ReplicatedVolume, Task,
-    TaskState, TaskStatus, Timestamp, VolumeId, VolumeReport,
+    Condition, LocalVolume, ManagerStatus, Node, NodeId, NodeState, Notice, Reachability, ReplicatedVolume,
+    Task, TaskState, TaskStatus, Timestamp, VolumeId, VolumeReport,
 };
 use plan::Reports;
 use rand::SeedableRng as _;
@@ -172,7 +172,7 @@ impl ClusterView {
         if let Some(part) = operation.current_part().and_then(|id| self.view.operation(id)) {
             return self
                 .progress(part)
-                .or_else(|| Some(Progress::message(&part.title)));
+                .or_else(|| Some(Progress::message(part.notice())));
         }
         if let (OperationSpec::MoveReplicated(spec), None) = (&operation.spec, &operation.status.step) {
             let volumes = self.view.volumes();
@@ -182,9 +182,9 @@ impl ClusterView {
                 let target = self.reports.volumes.get(&spec.to);
                 let report = target.and_then(|target| target.copies.get(&volume.id));
                 let copied = report.and_then(|report| report.percent).map(|percent| Progress {
-                    message: volume.spec.name.clone(),
                     current: volume.spec.size / 100 * u64::from(percent),
                     total: volume.spec.size,
+                    ..Progress::message(Notice::volume(&volume.spec.name))
                 });
                 copied.or_else(|| self.move_obstacle(volume).map(Progress::message))
             });

@@ -4,8 +4,8 @@ use crate::ClusterView;
 use management::OperationState;
 use model::settings::{self, ROUTES_PASSWORD, ROUTES_TOKENS};
 use model::{
-    AccessRole, ClusterSpec, EntryType, Event, HistoryEntry, HistoryPage, OperationId, ServiceSpec, Severity,
-    TaskId, TaskState,
+    AccessRole, ClusterSpec, EntryType, Event, HistoryEntry, HistoryPage, Notice, OperationId, ServiceSpec,
+    Severity, TaskId, TaskState, notice,
 };
 use state::Key;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -66,7 +66,7 @@ fn of_event(
 ) -> Option<HistoryEntry> {
     let is_node = event.kind == "node";
     let message = match event.action.as_str() {
-        "create" if is_node => "joined".to_owned(),
+        "create" if is_node => "joined".into(),
         "create"
             if is_public(
                 after
@@ -75,22 +75,22 @@ fn of_event(
                     .map(|service| &service.spec),
             ) =>
         {
-            "created, open to the internet".to_owned()
+            "created, open to the internet".into()
         }
-        "create" => "created".to_owned(),
-        "remove" => "removed".to_owned(),
+        "create" => "created".into(),
+        "remove" => "removed".into(),
         _ => {
-            let mut changes: Vec<String> = FACTS.iter().filter_map(|fact| change(event, fact)).collect();
+            let mut changes: Vec<Notice> = FACTS.iter().filter_map(|fact| change(event, fact)).collect();
             let id = event.id.as_str().into();
             let specs = [before, after].map(|cluster| cluster.view.service(&id).map(|service| &service.spec));
             if let [Some(old), Some(new)] = specs {
-                changes.extend(changes_of_guards(old, new));
+                changes.extend(changes_of_guards(old, new).into_iter().map(Notice::from));
             }
             match changes.is_empty() {
-                false => format!("updated: {}", changes.join(", ")),
+                false => notice!["updated: ", Notice::join(changes, ", ")],
                 // The plan changes objects too.
                 true if specs[0] == specs[1] && by.is_none() => return None,
-                true => "updated".to_owned(),
+                true => "updated".into(),
             }
         }
     };
@@ -166,18 +166,33 @@ fn changes_of_guards(old: &ServiceSpec, new: &ServiceSpec) -> Vec<String> {
 }
 
 /// `replicas 2 → 3`
-fn change(event: &Event, fact: &str) -> Option<String> {
-    let value = |age: &str| {
-        let value = event.attributes.get(&format!("{fact}.{age}"))?;
-        Some(match value.split_once("@sha256:") {
-            Some((tag, digest)) => format!("{tag}@{digest:.12}"),
-            None => value.clone(),
-        })
+fn change(event: &Event, fact: &str) -> Option<Notice> {
+    let value = |age: &str| event.attributes.get(&format!("{fact}.{age}"));
+    let new = value("new")?;
+    if fact == "updatestate" {
+        return Some(format!("state {new}").into());
+    }
+
+    let old = value("old")?;
+    let old_tag = old.split('@').next();
+    let shortened = |value: &str, is_new: bool| match value.split_once("@sha256:") {
+        Some((tag, digest)) => {
+            let plain = if is_new && old_tag == Some(tag) {
+                "another build"
+            } else {
+                tag
+            };
+            Notice::term(&format!("{tag}@{digest:.12}"), plain)
+        }
+        None => value.into(),
     };
-    Some(match (value("old"), value("new")?) {
-        (_, new) if fact == "updatestate" => format!("state {new}"),
-        (old, new) => format!("{fact} {} → {new}", old?),
-    })
+    Some(notice![
+        fact,
+        " ",
+        shortened(old, false),
+        " → ",
+        shortened(new, true)
+    ])
 }
 
 fn of_task(before: &ClusterView, after: &ClusterView, id: &TaskId) -> Option<HistoryEntry> {
@@ -191,8 +206,16 @@ fn of_task(before: &ClusterView, after: &ClusterView, id: &TaskId) -> Option<His
     let node = task.node_id.as_ref().and_then(|id| after.view.node(id));
     let board = node.map(|node| node.description.hostname.clone());
     let place = board.as_ref().map(|board| format!(" on {board}"));
-    let cause = status.err.as_ref().unwrap_or(&status.message);
-    let message = format!("a task failed{}: {cause}", place.unwrap_or_default());
+    let cause = status
+        .error_notice()
+        .unwrap_or_else(|| Notice::from(&status.message));
+    let message = notice![
+        Notice::term("a task", "a program"),
+        " failed",
+        place.unwrap_or_default(),
+        ": ",
+        cause
+    ];
     Some(HistoryEntry {
         board,
         severity: Some(Severity::Warning),
@@ -212,7 +235,7 @@ fn of_operation(before: &ClusterView, after: &ClusterView, id: &OperationId) -> 
         .view
         .operation(id)
         .filter(|operation| operation.parent.is_none())?;
-    let (state, title) = (operation.status.reported_state(), &operation.title);
+    let state = operation.status.reported_state();
     let had_ended = before
         .view
         .operation(id)
@@ -223,7 +246,7 @@ fn of_operation(before: &ClusterView, after: &ClusterView, id: &OperationId) -> 
         _ => return None,
     };
     let error = operation.status.error.as_ref().map(|error| format!(": {error}"));
-    let message = format!("{title}: {outcome}{}", error.unwrap_or_default());
+    let message = notice![operation.notice(), ": ", &outcome, error.unwrap_or_default()];
     let app = operation
         .spec
         .updated_service()

@@ -68,8 +68,9 @@ pub use draft::{
 pub use local_volumes::{DataWait, data_waits};
 pub use operations::{
     GuardOptions, Protection, RecoveryInput, RecoveryWay, RehearsalCopy, RestoringBoard, check_operation,
-    complete_recovery, equal_operation, guard_change, image_update, image_updates, is_swap, join_updates,
-    place_volumes, prepare_recovery, protection, rehearsal_copy, served_services, volumes_saved_by,
+    complete_recovery, equal_operation, guard_change, image_update, image_updates, is_swap, is_updating,
+    join_updates, place_volumes, prepare_recovery, protection, rehearsal_copy, served_services,
+    volumes_saved_by,
 };
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;

@@ -5,7 +5,7 @@
 use crate::dependencies;
 use crate::draft::Draft;
 use management::{AppSleep, OperationSpec};
-use model::{NodeId, Service, ServiceId, SleepPolicy, Task, UpdateState, first_names};
+use model::{NodeId, Notice, Service, ServiceId, SleepPolicy, Task, UpdateState, first_names, notice};
 use spec::{LabelOptions, SleepLabel};
 use state::View;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +43,7 @@ pub fn may_sleep(view: &View, app: &str) -> bool {
 }
 
 /// An app's permission to sleep now, or the reason why the app stays awake. None unless its labels ask for sleep.
-pub fn permit(view: &View, app: &str) -> Option<Result<Permit, String>> {
+pub fn permit(view: &View, app: &str) -> Option<Result<Permit, Notice>> {
     let idle_seconds = idle_seconds(view.members_of(app))?;
     let members: Vec<&Service> = view.members_of(app).collect();
     let node = check_specs(view, app)
@@ -74,11 +74,15 @@ pub(crate) fn status(draft: &Draft<'_>, app: &str) -> AppSleep {
     let view = draft.stored_view();
     let tasks = view.members_of(app).flat_map(|member| draft.tasks_of(&member.id));
     let mut live = tasks.filter(|task| is_live(task)).peekable();
+    let obstacle = permit(view, app).map_or_else(|| check_specs(view, app).err(), Result::err);
+    let (obstacle, mentions) = obstacle.map(|notice| (notice.text, notice.mentions)).unzip();
+
     AppSleep {
         idle_seconds: idle_seconds(view.members_of(app)),
         is_asleep: live.peek().is_some()
             && live.all(|task| !draft.is_stopped(task) && draft.reports.usage.is_asleep(task)),
-        obstacle: permit(view, app).map_or_else(|| check_specs(view, app).err(), Result::err),
+        obstacle,
+        mentions: mentions.unwrap_or_default(),
     }
 }
 
@@ -87,7 +91,7 @@ fn is_live(task: &Task) -> bool {
 }
 
 /// Checks that a request could wake each of an app's members.
-fn check_specs(view: &View, app: &str) -> Result<(), String> {
+fn check_specs(view: &View, app: &str) -> Result<(), Notice> {
     for member in view.members_of(app).filter(|member| !member.spec.is_job()) {
         let options = LabelOptions::checked(&member.spec.labels);
         let networks = member.spec.networks();
@@ -106,13 +110,13 @@ fn check_specs(view: &View, app: &str) -> Result<(), String> {
         } else {
             continue;
         };
-        return Err(format!("{} {problem}", member.spec.name));
+        return Err(notice![Notice::member(&member.spec.name), " ", problem]);
     }
     Ok(())
 }
 
 /// An update judges a version by its running programs, and a sleeping program can't fail.
-fn check_updates(view: &View, members: &[&Service]) -> Result<(), String> {
+fn check_updates(view: &View, members: &[&Service]) -> Result<(), Notice> {
     let is_member = |id: &ServiceId| members.iter().any(|member| member.id == *id);
     let mut open = view.operations().filter(|one| !one.status.state.has_ended());
     let is_guarded = open
@@ -121,13 +125,13 @@ fn check_updates(view: &View, members: &[&Service]) -> Result<(), String> {
     if is_guarded
         || updates.any(|one| matches!(one.state, UpdateState::Updating | UpdateState::RollbackStarted))
     {
-        return Err("an update is under way".to_owned());
+        return Err("an update is under way".into());
     }
     Ok(())
 }
 
 /// The one board that has all the members' tasks.
-fn board(view: &View, members: &[&Service]) -> Result<Option<NodeId>, String> {
+fn board(view: &View, members: &[&Service]) -> Result<Option<NodeId>, Notice> {
     let tasks = members
         .iter()
         .flat_map(|member| view.tasks_of_service(&member.id));
@@ -141,14 +145,14 @@ fn board(view: &View, members: &[&Service]) -> Result<Option<NodeId>, String> {
     let node = match nodes.as_slice() {
         [] => return Ok(None),
         [node] => node,
-        _ => return Err(format!("it runs on several boards ({})", first_names(&names))),
+        _ => return Err(format!("it runs on several boards ({})", first_names(&names)).into()),
     };
     let guest = view.tasks_of_node(&node.id).find(|other| {
         let host = other.origin.network_of.as_ref();
         host.is_some_and(|host| tasks.iter().any(|task| task.id == *host)) && is_live(other)
     });
     match guest {
-        Some(guest) => Err(format!("{} shares its network", guest.origin.service_name)),
+        Some(guest) => Err(Notice::member(&guest.origin.service_name).and(" shares its network")),
         None => Ok(Some(node.id.clone())),
     }
 }
@@ -193,7 +197,7 @@ mod tests {
     }
 
     fn obstacle(view: &View) -> String {
-        permit(view, "shop").unwrap().err().unwrap_or_default()
+        permit(view, "shop").unwrap().err().unwrap_or_default().text
     }
 
     #[test]

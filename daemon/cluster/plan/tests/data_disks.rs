@@ -80,7 +80,7 @@ fn a_service_waits_for_its_disk_and_follows_it_to_any_board() {
                 simulated.now,
                 &mut simulated.rng,
             );
-            assert!(waits[0].message.contains(DATA_DISK), "{waits:?}");
+            assert!(waits[0].message.text.contains(DATA_DISK), "{waits:?}");
             plug(&mut simulated, to, rows);
             assert_eq!(runs_on(&mut simulated), Some(node_id(to)));
             assert_eq!(copies(&simulated), [node_id(to)]);

@@ -292,7 +292,8 @@ fn an_app_continues_only_from_the_backups_that_its_owner_saw() {
     );
     assert_eq!(
         home.status()
-            .recovery_loss(&home.status().recovery_offers()[0], &|_| "then".to_owned())[0],
+            .recovery_loss(&home.status().recovery_offers()[0], &|_| "then".to_owned())[0]
+            .text,
         "All changes to photos since then are lost."
     );
     home.carry_out(&home.recovery(1)).unwrap();

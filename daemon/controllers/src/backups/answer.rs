@@ -3,7 +3,7 @@
 use backup::{Checked, Forgotten, Saved, Staged};
 use futures::StreamExt as _;
 use management::{BackupStep, Progress, SavedVolume, StagingPass, StepOutput};
-use model::{MountPoint, NodeId, size_in_words};
+use model::{MountPoint, NodeId, Notice, notice, size_in_words};
 use serde::Deserialize;
 use serde_json::Value;
 use server::Error;
@@ -149,14 +149,14 @@ impl<'a> Answer<'a> {
             (None, None) => {
                 let Bytes { current, total } = line.progress_detail.unwrap_or_default();
                 let subject = if id.is_empty() {
-                    board.to_owned()
+                    board.into()
                 } else {
-                    format!("{id} on {board}")
+                    notice![Notice::volume(id), " on ", board]
                 };
                 report(Progress {
-                    message: line.waiting.unwrap_or(subject),
                     current,
                     total,
+                    ..Progress::message(line.waiting.map_or(subject, Notice::from))
                 });
                 self.has_result = false;
                 return Ok(());

@@ -11,7 +11,7 @@ use fsutil::threads::run_blocking;
 use futures::future::join;
 use httpd::body;
 use management::{BackupStep, Progress, PutBack, StepOutput, StepRepository};
-use model::{NodeId, VOLUMES_PATH, size_in_words};
+use model::{NodeId, Notice, VOLUMES_PATH, size_in_words};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use server::Error;
@@ -27,7 +27,7 @@ impl Backups {
         spec: &PutBack,
         repository: &StepRepository,
     ) -> Result<StepOutput, Error> {
-        context.report(Progress::message(&spec.volume));
+        context.report(Progress::message(Notice::volume(&spec.volume)));
         let step = BackupStep::PutBack(spec.clone());
         let request = requests::for_step(repository, &context.operation, &step);
         let repository = self.places.of_request(&request).await?;

@@ -10,7 +10,7 @@ use fsutil::threads::ThreadPool;
 use futures::StreamExt as _;
 use httpd::body::once;
 use management::{Progress, StepOutput, Transfer};
-use model::OperationId;
+use model::{Notice, OperationId};
 use server::Error;
 use server::backend::Stream;
 use std::io::{BufReader, Read};
@@ -200,13 +200,12 @@ async fn copy(
         input: SyncIoBridge::new(StreamReader::new(Box::pin(changes))),
         is_broken: false,
     };
-    let (reporter, message) = (context.clone(), staged.name.clone());
+    let (reporter, message) = (context.clone(), Notice::volume(&staged.name));
     let report = Report::new(move |current, total| {
-        let message = message.clone();
         reporter.report(Progress {
-            message,
             current,
             total,
+            ..Progress::message(message.clone())
         });
     });
     let thread = threads.acquire(THREAD_TIMEOUT).await;

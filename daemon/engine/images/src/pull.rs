@@ -132,10 +132,8 @@ impl Images {
 
 /// `pulling nginx:1.10: 12 of 30 MB`
 fn progress_text(name: &str, done: u64, total: u64) -> String {
-    let digits = usize::from(total < 10_000_000);
-    let megabytes = |bytes: u64| bytes as f64 / 1e6;
-    let (done, total) = (megabytes(done), megabytes(total));
-    format!("pulling {name}: {done:.digits$} of {total:.digits$} MB")
+    let download = model::Download { current: done, total };
+    format!("pulling {name}: {download}")
 }
 
 #[cfg(test)]

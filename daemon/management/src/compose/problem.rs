@@ -1,5 +1,6 @@
 //! What a check has to say about a source.
 
+use model::{Mention, Notice};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -12,6 +13,9 @@ pub struct Problem {
     pub severity: Severity,
     /// Whole sentences.
     pub text: String,
+    /// The objects that the text names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mentions: Vec<Mention>,
     /// The line of the compose file as it was typed, from 1.
     pub line: Option<usize>,
     /// The input that it is about.
@@ -59,18 +63,25 @@ impl Problem {
     }
 
     /// A problem of the compose file.
-    pub fn new(severity: Severity, line: Option<usize>, text: impl Into<String>) -> Self {
+    pub fn new(severity: Severity, line: Option<usize>, text: impl Into<Notice>) -> Self {
+        let Notice { text, mentions } = text.into();
         Self {
             severity,
-            text: text.into(),
+            text,
+            mentions,
             line,
             field: Field::File,
         }
     }
 
     /// An error in the compose file.
-    pub fn error(line: Option<usize>, text: impl Into<String>) -> Self {
+    pub fn error(line: Option<usize>, text: impl Into<Notice>) -> Self {
         Self::new(Severity::Error, line, text)
+    }
+
+    /// The text with its mentions.
+    pub fn notice(&self) -> Notice {
+        Notice::new(&self.text, &self.mentions)
     }
 
     /// The same problem, about another input.

@@ -1,7 +1,9 @@
 //! Steps of operations. Every step is idempotent: a new leader asks for the current one again.
 
 use crate::{BackupOutput, BackupStep, SystemStep};
-use model::{Labels, NodeId, OperationId, ReplicatedVolumeSpec, ServiceId, TaskId, VolumeId};
+use model::{
+    Labels, Mention, NodeId, Notice, OperationId, ReplicatedVolumeSpec, ServiceId, TaskId, VolumeId,
+};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -198,6 +200,9 @@ impl StepEvent {
 pub struct Progress {
     /// What is being worked on, or waited for.
     pub message: String,
+    /// The objects that the message names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mentions: Vec<Mention>,
     /// Bytes that are done.
     pub current: u64,
     /// All bytes; 0 if unknown.
@@ -206,11 +211,18 @@ pub struct Progress {
 
 impl Progress {
     /// Progress without numbers.
-    pub fn message(message: impl Into<String>) -> Self {
+    pub fn message(message: impl Into<Notice>) -> Self {
+        let Notice { text, mentions } = message.into();
         Self {
-            message: message.into(),
+            message: text,
+            mentions,
             ..Self::default()
         }
+    }
+
+    /// The message with its mentions.
+    pub fn notice(&self) -> Notice {
+        Notice::new(&self.message, &self.mentions)
     }
 
     /// The part that is done, if the total is known.

@@ -58,6 +58,11 @@ impl BackupPlace {
         )
     }
 
+    /// The place that the option `--second` chooses.
+    pub fn of_option(is_second: bool) -> Self {
+        if is_second { Self::Second } else { Self::First }
+    }
+
     /// Its name in a sentence.
     pub fn title(self) -> &'static str {
         match self {

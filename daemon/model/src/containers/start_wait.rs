@@ -1,7 +1,7 @@
 //! The normal waits of a task's start. Conditions, the history and the web page tell them from failures by this one rule.
 
 use crate::errdefs::Reason;
-use crate::{Task, TaskState, TaskStatus, Timestamp};
+use crate::{Notice, Task, TaskState, TaskStatus, Timestamp, notice};
 use std::fmt;
 
 /// The time without progress after which a download or a network has stalled, in seconds.
@@ -66,17 +66,24 @@ fn is_database(service: &str) -> bool {
         .is_some_and(|word| DATABASES.contains(&word))
 }
 
-impl fmt::Display for StartWait<'_> {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl StartWait<'_> {
+    /// The wait for people, such as `waits for its network`.
+    pub fn notice(self) -> Notice {
         let awaited = match self {
             Self::Service(name) if is_database(name) => "database",
-            Self::Service(name) => return write!(out, "waits for service {name}"),
+            Self::Service(name) => return notice!["waits for ", Notice::member(name).with_noun("service")],
             Self::Network => "network",
             Self::Volume => "volume",
             Self::Image => "download",
             Self::HealthCheck => "health check",
         };
-        write!(out, "waits for its {awaited}")
+        format!("waits for its {awaited}").into()
+    }
+}
+
+impl fmt::Display for StartWait<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.notice().text)
     }
 }
 

@@ -9,7 +9,8 @@ mod remedy;
 pub use kind::ConditionKind;
 pub use remedy::{Remedy, RemedyAction};
 
-use crate::{Node, NodeState, Timestamp, Unfit};
+use super::notice::SHOWN_ITEMS;
+use crate::{Mention, Node, NodeState, Notice, Timestamp, Unfit};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::cmp::Reverse;
@@ -31,6 +32,9 @@ pub struct Condition {
     pub since: Option<Timestamp>,
     /// What is wrong, without the subject's name.
     pub message: String,
+    /// The objects that the message names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mentions: Vec<Mention>,
     /// What to do; empty if the message says so.
     pub advice: String,
     /// The advice as a value; absent if the cluster has no action for it.
@@ -159,14 +163,26 @@ impl std::fmt::Display for Subject {
 
 impl Condition {
     /// A condition of this board, with the usual severity and remedy of its kind.
-    pub fn new(kind: ConditionKind, message: impl Into<String>) -> Self {
+    pub fn new(kind: ConditionKind, message: impl Into<Notice>) -> Self {
         Self {
             kind,
             severity: kind.severity(),
             remedy: kind.remedy(),
-            message: message.into(),
+
             blocks_scheduling: kind.ailment().is_some() || kind == ConditionKind::BoardDown,
             ..Self::default()
+        }
+        .saying(message)
+    }
+
+    /// The condition with another message.
+    #[must_use]
+    pub fn saying(self, message: impl Into<Notice>) -> Self {
+        let Notice { text, mentions } = message.into();
+        Self {
+            message: text,
+            mentions,
+            ..self
         }
     }
 
@@ -219,6 +235,11 @@ impl Condition {
     /// True of a warning or worse. All is well only while no condition is a warning.
     pub fn is_warning(&self) -> bool {
         self.severity >= Severity::Warning
+    }
+
+    /// The message with its mentions.
+    pub fn notice(&self) -> Notice {
+        Notice::new(&self.message, &self.mentions)
     }
 
     /// Message and advice.
@@ -294,9 +315,8 @@ impl Node {
 
 /// The first names of a list and the number of the others, for a message.
 pub fn first_names(all: &[String]) -> String {
-    const SHOWN: usize = 5;
-    let shown = all[..all.len().min(SHOWN)].join(", ");
-    match all.len().saturating_sub(SHOWN) {
+    let shown = all[..all.len().min(SHOWN_ITEMS)].join(", ");
+    match all.len().saturating_sub(SHOWN_ITEMS) {
         0 => shown,
         more => format!("{shown} and {more} more"),
     }

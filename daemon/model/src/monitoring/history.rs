@@ -1,6 +1,6 @@
 //! The history: events, conditions and restarts of the past, as boards keep them on their cards.
 
-use crate::{Condition, Severity, SubjectKind, Timestamp};
+use crate::{Condition, Mention, Notice, Severity, SubjectKind, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -35,6 +35,9 @@ pub struct HistoryEntry {
     pub severity: Option<Severity>,
     /// What happened, without the object's name.
     pub message: String,
+    /// The objects that the message names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mentions: Vec<Mention>,
     /// Who has asked for it: a certificate's holder, the web page, or a board's socket.
     pub by: Option<String>,
     /// Of the end of a condition: when the condition began.
@@ -68,14 +71,16 @@ pub enum EntryType {
 
 impl HistoryEntry {
     /// An event of an object.
-    pub fn event(at: Timestamp, object: &str, name: &str, kind: &str, message: impl Into<String>) -> Self {
+    pub fn event(at: Timestamp, object: &str, name: &str, kind: &str, message: impl Into<Notice>) -> Self {
+        let Notice { text, mentions } = message.into();
         Self {
             at,
             kind: kind.to_owned(),
             object: object.to_owned(),
             name: name.to_owned(),
             board: (object == "board").then(|| name.to_owned()),
-            message: message.into(),
+            message: text,
+            mentions,
             ..Self::default()
         }
     }
@@ -94,7 +99,7 @@ impl HistoryEntry {
         let entry = Self {
             entry_type: EntryType::Begin,
             severity: Some(condition.severity),
-            ..Self::event(at, object, name, kind, &condition.message)
+            ..Self::event(at, object, name, kind, condition.notice())
         };
         entry.tidied()
     }
@@ -110,6 +115,14 @@ impl HistoryEntry {
         for name in names.into_iter().chain(&mut self.board).chain(&mut self.by) {
             tidy(name, MAX_NAME);
         }
+        // A control character beyond ASCII is longer than the space that replaces it, which would shift the mentions.
+        if self
+            .message
+            .contains(|letter: char| letter.is_control() && !letter.is_ascii())
+        {
+            self.mentions.clear();
+        }
+        self.mentions = Mention::bounded(self.mentions);
         tidy(&mut self.message, MAX_MESSAGE);
         self.log.iter_mut().for_each(|line| tidy(line, usize::MAX));
         self
@@ -127,6 +140,11 @@ impl HistoryEntry {
             (object, "") => object.to_owned(),
             (object, name) => format!("{object} {name}"),
         }
+    }
+
+    /// The message with its mentions.
+    pub fn notice(&self) -> Notice {
+        Notice::new(&self.message, &self.mentions)
     }
 
     /// What happened, for people.

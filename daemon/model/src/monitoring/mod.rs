@@ -6,5 +6,6 @@ pub(crate) mod checkup;
 pub(crate) mod condition;
 pub(crate) mod history;
 pub(crate) mod last_known;
+pub(crate) mod notice;
 pub mod usage;
 pub mod usage_history;

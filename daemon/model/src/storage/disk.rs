@@ -1,6 +1,6 @@
 //! Write failures of the data partition, classified by what the user can do about them.
 
-use crate::{Condition, ConditionKind};
+use crate::{Condition, ConditionKind, Notice};
 use std::io::ErrorKind;
 
 /// The reason why the data partition can't be used.
@@ -20,14 +20,15 @@ pub enum DiskFault {
 impl DiskFault {
     /// As a condition of the board.
     pub fn condition(&self) -> Condition {
+        let card = Notice::term("the data partition", "the card");
         match self {
-            Self::Full => Condition::new(ConditionKind::Full, "the data partition is full")
+            Self::Full => Condition::new(ConditionKind::Full, card.and(" is full"))
                 .advise("free some space, for example with docker system prune"),
-            Self::ReadOnly => Condition::new(ConditionKind::ReadOnly, "the data partition is read-only")
+            Self::ReadOnly => Condition::new(ConditionKind::ReadOnly, card.and(" is read-only"))
                 .advise("restart the board, and replace its card if that does not help"),
             Self::Failing(why) => Condition::new(
                 ConditionKind::Failing,
-                format!("the data partition can't be used ({why})"),
+                card.and(format!(" can't be used ({why})")),
             )
             .advise("the card may be failing: restart the board, and replace the card if that does not help"),
         }

@@ -173,8 +173,7 @@ impl LocalVolume {
 
     /// `volume db` or `folder /srv/db`, for messages.
     pub fn title(&self) -> String {
-        let noun = if self.is_folder() { "folder" } else { "volume" };
-        format!("{noun} {}", self.name)
+        crate::Notice::data(&self.name).text
     }
 
     /// The copy on a board.

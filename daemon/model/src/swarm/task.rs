@@ -3,7 +3,7 @@
 use crate::errdefs::Reason;
 use crate::{
     BRIDGE, GenericResource, HostConfig, Labels, Meta, NetworkAttachment, NetworkAttachmentConfig, NodeId,
-    PortConfig, RestartCondition, ServiceId, Standalone, TaskId, TaskSpec, Timestamp, Version,
+    Notice, PortConfig, RestartCondition, ServiceId, Standalone, TaskId, TaskSpec, Timestamp, Version,
 };
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
@@ -268,10 +268,31 @@ pub struct TaskStatus {
     /// The error's reason, if it has one.
     #[serde(rename = "BrambleReason")]
     pub reason: Option<Reason>,
+    /// The progress of its image's download, while that takes long.
+    #[serde(rename = "BrambleDownload")]
+    pub download: Option<Download>,
     /// Its container.
     pub container_status: Option<ContainerStatus>,
     /// Ports published by its board.
     pub port_status: Option<PortStatus>,
+}
+
+impl TaskStatus {
+    /// The error, with plain words for the usual reasons; none without an error.
+    pub fn error_notice(&self) -> Option<Notice> {
+        let error = self.err.as_deref().filter(|error| !error.is_empty())?;
+        let code = self.container_status.as_ref().map(|status| status.exit_code);
+
+        Some(match (self.reason, code) {
+            (Some(Reason::NonZeroExit), Some(code)) => {
+                Notice::term(error, &format!("the program exited with code {code}"))
+            }
+            (Some(Reason::OutOfMemory), _) => Notice::term(error, "the program ran out of memory"),
+            (Some(Reason::Unhealthy), _) => Notice::term(error, "the health check fails"),
+            (Some(Reason::NoSuitableNode), _) => Notice::term(error, "no board can run it"),
+            _ => error.into(),
+        })
+    }
 }
 
 impl Default for TaskStatus {
@@ -282,9 +303,29 @@ impl Default for TaskStatus {
             message: String::new(),
             err: None,
             reason: None,
+            download: None,
             container_status: None,
             port_status: None,
         }
+    }
+}
+
+/// The progress of an image's download.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Download {
+    /// The bytes of the image's layers that the board has.
+    pub current: u64,
+    /// The bytes of all layers that it pulls.
+    pub total: u64,
+}
+
+impl std::fmt::Display for Download {
+    /// `12 of 30 MB`
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let digits = usize::from(self.total < 10_000_000);
+        let [current, total] = [self.current, self.total].map(|bytes| bytes as f64 / 1e6);
+        write!(out, "{current:.digits$} of {total:.digits$} MB")
     }
 }
 

@@ -7,7 +7,7 @@ use super::folder::place;
 use crate::files::copy_into_volume;
 use crate::question::confirm;
 use anyhow::Context as _;
-use apps::{Check, Field, Problem, Severity, Source};
+use apps::{Check, Problem, Severity, Source};
 use client::ApiClient;
 use management::api::{change_files, list_files};
 use model::{FileChange, first_names};
@@ -82,12 +82,7 @@ async fn find(api: &ApiClient, check: &Check, project: &Path) -> (Vec<DataFolder
 }
 
 fn problem(severity: Severity, text: String) -> Problem {
-    Problem {
-        severity,
-        text,
-        line: None,
-        field: Field::File,
-    }
+    Problem::new(severity, None, text)
 }
 
 impl DataFolder {

@@ -213,7 +213,7 @@ async fn remove(
     let mut deleted = Vec::new();
     if deletes_volumes {
         let volumes = Box::pin(apps::volumes_of(api, name)).await?;
-        report::print(volumes.consequences());
+        report::print(volumes.consequences().into_iter().map(|one| one.text).collect());
         deleted = volumes.own;
     }
     if !is_confirmed {

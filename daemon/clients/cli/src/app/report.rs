@@ -215,14 +215,14 @@ fn update(app: &App) -> Vec<String> {
 
 /// The place of an app's data, and what the loss of a board would mean.
 fn data(status: &AppStatus) -> Vec<String> {
-    let row = |(title, volume): (String, &AppVolume)| {
+    let row = |(title, volume): (model::Notice, &AppVolume)| {
         let lost = if volume.is_lost { " (lost)" } else { "" };
         let saved = volume
             .last_backup
             .as_ref()
             .map(|backup| ago(backup.time, Timestamp::now()));
         [
-            title,
+            title.text,
             volume.boards.join(", ") + lost,
             saved.unwrap_or_else(|| "never".to_owned()),
         ]
@@ -235,7 +235,8 @@ fn data(status: &AppStatus) -> Vec<String> {
         ));
         lines.push(String::new());
     }
-    lines.extend(status.backup_gaps(&|time| ago(time, Timestamp::now())));
+    let gaps = status.backup_gaps(&|time| ago(time, Timestamp::now()));
+    lines.extend(gaps.into_iter().map(|gap| gap.text));
     if status
         .titled_volumes()
         .any(|(_, volume)| volume.last_backup.is_some())
@@ -252,7 +253,7 @@ fn data(status: &AppStatus) -> Vec<String> {
         lines.push(super::git::describe(name, &link.settings));
         lines.push(format!("Git: {}.", link.summary()));
     }
-    lines.extend(status.sleep_notice());
+    lines.extend(status.sleep_notice().map(|notice| notice.text));
     lines.extend(status.app.start_refusal());
     lines.extend(
         status
@@ -262,7 +263,7 @@ fn data(status: &AppStatus) -> Vec<String> {
             .then(|| format!("It is stopped. To start it: bramble app start {name}")),
     );
     lines.push(match &status.lost_boards[..] {
-        [] => status.survival(),
+        [] => status.survival().text,
         lost => format!(
             "It needs {}. If that board is lost: bramble app continue {name} {}",
             lost.join(" and "),

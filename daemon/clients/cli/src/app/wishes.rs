@@ -208,11 +208,7 @@ async fn recover(
             snapshots: None,
         }),
         snapshot: None,
-        place: if from_second {
-            BackupPlace::Second
-        } else {
-            BackupPlace::First
-        },
+        place: BackupPlace::of_option(from_second),
     };
     let plan = plan_restore(api, &wish).await?;
 

@@ -58,7 +58,7 @@ pub(super) async fn list(api_client: &ApiClient, place: BackupPlace, output: Out
         .unwrap_or_default();
     let notices: Vec<String> = apps
         .iter()
-        .filter_map(management::AppStatus::unsaved_notice)
+        .filter_map(|app| Some(app.unsaved_notice()?.text))
         .collect();
     if !notices.is_empty() {
         println!("\n{}", notices.join("\n"));

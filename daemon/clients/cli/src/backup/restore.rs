@@ -104,11 +104,7 @@ impl Restore {
         RestoreWish {
             subject,
             snapshot: self.snapshot.clone(),
-            place: if self.second {
-                BackupPlace::Second
-            } else {
-                BackupPlace::First
-            },
+            place: BackupPlace::of_option(self.second),
         }
     }
 }

@@ -31,11 +31,7 @@ pub(super) async fn run(remote: &Remote<'_>, path: &str, options: Options) -> an
     let wish = RestoreWish {
         subject: RestoreSubject::Files(volume.volume.clone()),
         snapshot: options.snapshot,
-        place: if options.second {
-            BackupPlace::Second
-        } else {
-            BackupPlace::First
-        },
+        place: BackupPlace::of_option(options.second),
     };
 
     let plan = plan_restore(api_client, &wish).await?;

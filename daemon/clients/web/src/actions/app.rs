@@ -38,7 +38,9 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     let status = apps::status(&api, name).await?;
     let status = status.ok_or_else(|| Error::NotFound(format!("There is no app {name}.")))?;
     apps::set_running(&api, &status, is_running).await?;
-    Ok(format!("{name} is {}.", if is_running { "starting" } else { "stopping" }).into())
+
+    let state = if is_running { "starting" } else { "stopping" };
+    Ok(format!("{} is {state}.", context.names.title(name)).into())
 }
 
 /// Continues an app from the backups that the form has shown, and asks if the leader takes other backups.
@@ -55,8 +57,8 @@ async fn continue_elsewhere(context: &Context, form: &Fields, app: &str) -> Resu
 
     let is_surprising = plan.has(RestoreNoticeKind::PassedOver) || plan.has(RestoreNoticeKind::Defect);
     if is_surprising && form.act() == "continue" {
-        let names = context.page.observer.names();
-        return Ok(Reply::Shown(passed_over_question(&names, &plan.sentences())));
+        let names = &context.names;
+        return Ok(Reply::Shown(passed_over_question(names, &plan.notices)));
     }
 
     let started = backups::carry_out(context, plan).await;
@@ -92,11 +94,13 @@ async fn check_updates(context: &Context, app: &str) -> Result<Reply, Error> {
         if let Some(error) = status.check.and_then(|check| check.error) {
             return Err(Error::Unavailable(format!(
                 "Checking {} failed: {error}",
-                status.name
+                context.names.member(&status.name)
             )));
         }
         has_newer |= status.updates.newer.is_some();
     }
+
+    let app = context.names.title(app);
     Ok(match has_newer {
         true => format!("{app} has an update.").into(),
         false => format!("No update of {app} was found.").into(),

@@ -5,6 +5,7 @@ use super::service::{SpecChange, TRIES};
 use crate::app_settings::{Edit, Setting, variables};
 use crate::form::{Fields, Reply};
 use crate::html::app_settings::mistakes;
+use crate::names::Names;
 use crate::refusal::{Refusal, readable};
 use crate::{consent, image, port_notes, start};
 use axum::http::Method;
@@ -62,7 +63,10 @@ async fn try_to_save(context: &Context, app: &str, edits: &[Edit], form: &Fields
     services.retain(|service| service.app() == app);
     let (mut steps, mut wrong) = (Vec::new(), Vec::new());
     for edit in edits {
-        let gone = || Error::NotFound(format!("Nothing was saved: {} was removed.", edit.service));
+        let gone = || {
+            let name = context.names.member(&edit.service);
+            Error::NotFound(format!("Nothing was saved: {name} was removed."))
+        };
         let service = services
             .iter()
             .find(|one| one.spec.name == edit.service)
@@ -88,11 +92,16 @@ async fn try_to_save(context: &Context, app: &str, edits: &[Edit], form: &Fields
     let reviewed = Box::pin(review(engine, &steps)).await?;
     if let Some(refusal) = reviewed.refusal {
         let field = Box::pin(refused_field(engine, &steps, &refusal)).await;
-        let text = context.page.observer.names().words(&readable(refusal.text, None));
+        let text = readable(refusal.text, None);
         return Ok(Reply::Shown(mistakes(&[(field.unwrap_or_default(), text)])));
     }
     let mut consequences = reviewed.consequences.unwrap_or_default();
-    if let Some(question) = consent::question_with(conflicts(&steps), &consequences, agreed) {
+    if let Some(question) = consent::question_with(
+        &context.names,
+        conflicts(&context.names, &steps),
+        &consequences,
+        agreed,
+    ) {
         return Ok(question);
     }
     let deployment = Deployment {
@@ -103,7 +112,12 @@ async fn try_to_save(context: &Context, app: &str, edits: &[Edit], form: &Fields
     Box::pin(commit(engine, &deployment)).await?;
     // A browser has shown the risks in its question.
     consequences.retain(|one| agreed.is_none() || one.verdict == Verdict::Update);
-    Ok(consent::told(saved(&steps, &deployment), &consequences).into())
+    Ok(consent::told(
+        &context.names,
+        saved(&context.names, &steps, &deployment),
+        &consequences,
+    )
+    .into())
 }
 
 async fn change_of(engine: &ApiClient, edit: &Edit, current: &ServiceSpec) -> Result<SpecChange, Error> {
@@ -134,10 +148,10 @@ async fn change_of(engine: &ApiClient, edit: &Edit, current: &ServiceSpec) -> Re
     })
 }
 
-fn conflicts(steps: &[Step<'_>]) -> Vec<String> {
+fn conflicts(names: &Names, steps: &[Step<'_>]) -> Vec<String> {
     steps
         .iter()
-        .filter_map(|step| step.edit.conflict(&step.service.spec))
+        .filter_map(|step| step.edit.conflict(names, &step.service.spec))
         .collect()
 }
 
@@ -208,13 +222,13 @@ async fn refused_field(engine: &ApiClient, steps: &[Step<'_>], refusal: &Deploym
 }
 
 /// The message, with what the owner should know about new images and open ports.
-fn saved(steps: &[Step<'_>], deployment: &Deployment) -> String {
+fn saved(names: &Names, steps: &[Step<'_>], deployment: &Deployment) -> String {
     let mut text = "The settings are saved.".to_owned();
     for step in steps {
         if let SpecChange::Image(image) = &step.change {
             text = image.with_warning(format!(
                 "{text} {} is updated to {}.",
-                step.edit.service,
+                names.member(&step.edit.service),
                 image.short()
             ));
         }

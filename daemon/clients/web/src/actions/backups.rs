@@ -101,16 +101,13 @@ async fn restore_app(context: &Context, form: &Fields) -> Result<Reply, Refusal>
     let plan = plan_of_form(context, form, subject).await?;
 
     if form.act() == "restore-app" {
-        let names = context.page.observer.names();
+        let names = &context.names;
         if plan.is_partial {
-            let question = html::app_data::question(&names, &plan.sentences(), "restore-app-in-part");
+            let question = html::app_data::question(names, &plan.notices, "restore-app-in-part");
             return Ok(Reply::Shown(question));
         }
         if plan.has(RestoreNoticeKind::AfterLoss) {
-            return Ok(Reply::Shown(html::app_data::loss_question(
-                &names,
-                &plan.sentences(),
-            )));
+            return Ok(Reply::Shown(html::app_data::loss_question(names, &plan.notices)));
         }
     }
     Ok(carry_out(context, plan).await?)
@@ -137,8 +134,8 @@ async fn restore_lost(context: &Context, form: &Fields) -> Result<Reply, Refusal
 
     let is_doubtful = plan.is_partial || plan.has(RestoreNoticeKind::Defect);
     if is_doubtful && form.act() == "restore-lost" {
-        let names = context.page.observer.names();
-        let question = html::app_data::question(&names, &plan.sentences(), "restore-lost-in-part");
+        let names = &context.names;
+        let question = html::app_data::question(names, &plan.notices, "restore-lost-in-part");
         return Ok(Reply::Shown(question));
     }
     Ok(carry_out(context, plan).await?)

@@ -81,7 +81,8 @@ pub(super) async fn submit(context: &Context, form: &Fields) -> Result<Reply, Re
         true => "The old images run until the update is ready, and return if the new ones fail.",
         false => "Pulling images may take a few minutes.",
     };
-    let mut sentences = vec![format!("Version {version} of {} is applied. {next}", check.name)];
+    let title = context.names.title(&check.name);
+    let mut sentences = vec![format!("Version {version} of {title} is applied. {next}")];
     // A script has seen no plan.
     sentences.extend(risks(&check).into_iter().filter(|_| !form.has(PLAN)));
     Ok(Reply::Go(sentences.join(" "), link(&["apps", &check.name])))
@@ -96,7 +97,7 @@ pub(super) async fn apply(api: &ApiClient, check: &mut Check, form: &Fields) -> 
 
 fn risks(check: &Check) -> Vec<String> {
     let names = Names::of_plan(check);
-    check.risks().map(|risk| names.words(&risk.text)).collect()
+    check.risks().map(|risk| names.say(&risk.notice())).collect()
 }
 
 pub(crate) fn starts(form: &Fields) -> bool {
@@ -123,13 +124,14 @@ pub(super) async fn current(api: &ApiClient, name: &str) -> Result<Option<Source
 pub(super) async fn remove(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;
     let (api, name) = (context.engine.clone(), form.required("name")?);
+    let title = context.names.title(name);
     match form.act() {
         "remove" => {
             let message = match &apps::remove(&api, name, &[]).await?[..] {
-                [] => format!("{name} is removed."),
+                [] => format!("{title} is removed."),
                 volumes => format!(
-                    "{name} is removed. Its volumes stay in Storage: {}.",
-                    model::first_names(volumes)
+                    "{title} is removed. Its volumes stay in Storage: {}.",
+                    context.names.say(&model::Notice::volumes(volumes))
                 ),
             };
             Ok(Reply::Go(message, link(&["apps"])))
@@ -140,20 +142,20 @@ pub(super) async fn remove(context: &Context, form: &Fields) -> Result<Reply, Re
             // Only volumes that the user has seen are deleted.
             if form.act() == "list-volumes" || form.text("volumes") != volumes.own.join(" ") {
                 return Ok(Reply::Shown(html::removal::question(
-                    &context.page.observer.names(),
+                    &context.names,
                     name,
                     &volumes,
                 )));
             }
             Box::pin(apps::remove(&api, name, &volumes.own)).await?;
             Ok(Reply::Go(
-                format!("{name} is removed, and its own volumes are deleted."),
+                format!("{title} is removed, and its own volumes are deleted."),
                 link(&["apps"]),
             ))
         }
         "forget" => {
             apps::forget(&api, name).await?;
-            Ok(format!("The files and secrets of {name} are deleted.").into())
+            Ok(format!("The files and secrets of {title} are deleted.").into())
         }
         _ => Err(form.unknown().into()),
     }

@@ -25,7 +25,7 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         "unfollow" => {
             let name = form.required("name")?;
             context.engine.call(api::unfollow_git(name)).await?;
-            Ok(format!("{name} no longer follows its repository.").into())
+            Ok(format!("{} no longer follows its repository.", context.names.title(name)).into())
         }
         _ => Box::pin(follow(context, form)).await,
     }
@@ -72,7 +72,10 @@ async fn follow(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
         )));
     }
     let version = compose::apply(engine, &mut check, form).await?;
-    let applied = format!("Version {version} of {} is applied", check.name);
+    let applied = format!(
+        "Version {version} of {} is applied",
+        context.names.title(&check.name)
+    );
     let followed = engine.call(api::follow_git(&check.name, &settings)).await;
     followed.map_err(|error| {
         Error::Unavailable(format!(
@@ -96,5 +99,5 @@ pub(super) async fn save(context: &Context, name: &str, form: &Fields) -> Result
         ..followed.settings
     };
     context.engine.call(api::follow_git(name, &settings)).await?;
-    Ok(format!("The Git settings of {name} are saved.").into())
+    Ok(format!("The Git settings of {} are saved.", context.names.title(name)).into())
 }

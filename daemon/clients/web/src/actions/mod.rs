@@ -21,6 +21,7 @@ mod upgrade;
 
 use crate::downloads::{Content, Download};
 use crate::form::{Fields, Reply};
+use crate::names::Names;
 use crate::page::Page;
 use crate::refusal::Refusal;
 use client::ApiClient;
@@ -34,12 +35,20 @@ pub(crate) struct Context {
     role: AccessRole,
     /// The Engine API, with that role.
     engine: ApiClient,
+    /// The names from before the action, which may remove its app.
+    names: Names,
 }
 
 impl Context {
     pub fn new(page: Arc<Page>, role: AccessRole) -> Self {
         let engine = page.engine.with_role(role);
-        Self { page, role, engine }
+        let names = page.observer.names();
+        Self {
+            page,
+            role,
+            engine,
+            names,
+        }
     }
 
     /// Has the browser save the reply to a call under the last name of a path.

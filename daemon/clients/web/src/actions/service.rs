@@ -3,11 +3,12 @@
 use super::{Context, path};
 use crate::form::{Fields, Reply};
 use crate::image::{self, Image};
+use crate::names::Names;
 use crate::place::link;
 use crate::refusal::{Refusal, at, mistake};
 use crate::{consent, recreate, start};
 use axum::http::Method;
-use client::ApiClient;
+
 use model::errdefs::{Error, Reason};
 use model::{Service, ServiceSpec, UPDATE_LABEL};
 use spec::owner_settings::{self, REACH_LABEL};
@@ -110,8 +111,8 @@ impl SpecChange {
         Ok(spec)
     }
 
-    fn done(&self, spec: &ServiceSpec) -> String {
-        let name = &spec.name;
+    fn done(&self, names: &Names, spec: &ServiceSpec) -> String {
+        let name = names.member(&spec.name);
         match self {
             Self::Scale(0) => format!("{name} is stopped."),
             Self::Scale(1) => format!("{name} is set to 1 replica."),
@@ -150,10 +151,10 @@ pub(super) async fn on_service(context: &Context, id: &str, form: &Fields) -> Re
             engine.ask(Method::DELETE, &path, None).await?;
             return Ok(Reply::Go("The service is removed.".to_owned(), link(&["apps"])));
         }
-        "image" => Box::pin(set_image(engine, &path, form)).await,
+        "image" => Box::pin(set_image(context, &path, form)).await,
         _ => {
             Box::pin(change_service(
-                engine,
+                context,
                 &path,
                 &SpecChange::read(form)?,
                 form.agreed(),
@@ -164,16 +165,21 @@ pub(super) async fn on_service(context: &Context, id: &str, form: &Fields) -> Re
     done.map_err(|error| mistake(error, field(form)))
 }
 
-async fn set_image(engine: &ApiClient, path: &str, form: &Fields) -> Result<Reply, Error> {
+async fn set_image(context: &Context, path: &str, form: &Fields) -> Result<Reply, Error> {
+    let engine = &context.engine;
     let image = image::find(engine, form.raw("value")).await?;
     let service: Service = engine.get(path).await?;
     let known = service.spec.image();
     let is_same = known == image.name && known.contains('@');
-    match image.no_update(&service.spec.name, (known, service.meta.updated_at), is_same)? {
+    match image.no_update(
+        &context.names.member(&service.spec.name),
+        (known, service.meta.updated_at),
+        is_same,
+    )? {
         Some(said) => Ok(said.into()),
         None => {
             Box::pin(change_service(
-                engine,
+                context,
                 path,
                 &SpecChange::Image(image),
                 form.agreed(),
@@ -185,17 +191,18 @@ async fn set_image(engine: &ApiClient, path: &str, form: &Fields) -> Result<Repl
 
 /// Has the leader review a change, and then asks the user or makes the change. Only the reviewed version of the service is changed.
 async fn change_service(
-    engine: &ApiClient,
+    context: &Context,
     path: &str,
     wanted: &SpecChange,
     agreed: Option<&str>,
 ) -> Result<Reply, Error> {
+    let Context { engine, names, .. } = context;
     let mut retries = 1..TRIES;
     loop {
         let service: Box<Service> = engine.get(path).await?;
         let spec = Box::new(wanted.result(&service)?);
         let mut consequences = Box::pin(apps::review_service(engine, Some(&*service), &spec)).await?;
-        if let Some(question) = consent::question(&consequences, agreed) {
+        if let Some(question) = consent::question(names, &consequences, agreed) {
             return Ok(question);
         }
         // A browser has shown the risks in its question.
@@ -214,7 +221,9 @@ async fn change_service(
                 if error.is(Reason::OutOfSequence)
                     && *wanted != SpecChange::Rollback
                     && retries.next().is_some() => {}
-            answer => return answer.map(|_| consent::told(wanted.done(&spec), &consequences).into()),
+            answer => {
+                return answer.map(|_| consent::told(names, wanted.done(names, &spec), &consequences).into());
+            }
         }
     }
 }

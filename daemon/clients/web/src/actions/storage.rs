@@ -91,7 +91,7 @@ async fn on_volume(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
                 .ask(Method::POST, "/volumes/create", Some(wanted))
                 .await;
             created.map_err(|error| mistake(error, Some("size")))?;
-            return Ok(format!("The volume {volume} is growing.").into());
+            return Ok(format!("{} is growing.", the_volume(context, volume)).into());
         }
         "start-empty" => (api::start_empty(volume), "begins again without files"),
         "accept-outdated" => (
@@ -102,15 +102,24 @@ async fn on_volume(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     };
     let in_owners_words = |error: Error| match error.is(Reason::VolumeInUse) {
         true => Error::Conflict(format!(
-            "A container still has {volume}, though it may have ended. Restart or remove the apps that used this volume, and try again."
+            "A container still has {}, though it may have ended. Restart or remove the apps that used this \
+             volume, and try again.",
+            context.names.volume(volume)
         )),
         false => error,
     };
     context.engine.call(call).await.map_err(in_owners_words)?;
     Ok(Reply::Go(
-        format!("The volume {volume} {done}."),
+        format!("{} {done}.", the_volume(context, volume)),
         link(&["storage"]),
     ))
+}
+
+/// A volume at the start of a sentence.
+fn the_volume(context: &Context, volume: &str) -> String {
+    context
+        .names
+        .say(&model::Notice::volume(volume).with_noun("The volume"))
 }
 
 /// Removes the images that nothing uses. The API keeps those of services and their rollbacks.

@@ -12,7 +12,7 @@ use crate::view::View;
 use management::api;
 use management::{Operation, OperationSpec};
 use maud::{Markup, html};
-use model::{EntryType, HistoryEntry, HistoryPage, Severity};
+use model::{EntryType, HistoryEntry, HistoryPage, Notice, Severity};
 
 /// The periods of the history: the segment of the address, the name, and its length.
 const PERIODS: [(&str, &str, Option<&str>); 3] = [
@@ -73,8 +73,8 @@ fn history(view: &View<'_>, mut page: HistoryPage) -> Markup {
                         li.row.event {
                             time.quiet datetime=(entry.at.to_string()) { (view.local(entry.at, "%H:%M")) }
                             div title={ (entry.subject()) ": " (entry.text()) } {
-                                (parts::state(level(entry), &view.words(&entry.subject())))
-                                p { (view.words(&happening(entry))) }
+                                (parts::state(level(entry), &subject(view, entry)))
+                                p { (happening(view, entry)) }
                             }
                         }
                     }
@@ -85,10 +85,23 @@ fn history(view: &View<'_>, mut page: HistoryPage) -> Markup {
     }
 }
 
+/// The object of an entry, by the owner's name if it has one.
+fn subject(view: &View<'_>, entry: &HistoryEntry) -> String {
+    let name = entry.name.as_str();
+    match entry.object.as_str() {
+        "app" => view.title(name).to_owned(),
+        noun @ ("service" | "container") => view.say(&Notice::member(name).with_noun(noun)),
+        "volume" | "network" => view.state.names.part(name).unwrap_or_else(|| entry.subject()),
+        _ => entry.subject(),
+    }
+}
+
 /// What has happened, without the identifier of a condition's kind.
-fn happening(entry: &HistoryEntry) -> String {
+fn happening(view: &View<'_>, entry: &HistoryEntry) -> String {
+    let message = view.say(&entry.notice());
+
     match entry.entry_type {
-        EntryType::Begin => entry.message.clone(),
+        EntryType::Begin => message,
         EntryType::End => {
             let lasted = entry.duration().map(|duration| format!(" after {duration}"));
             let lasted = lasted.unwrap_or_default();
@@ -97,7 +110,10 @@ fn happening(entry: &HistoryEntry) -> String {
                 entry.kind.replace('-', " ").replace("tasks", "programs")
             )
         }
-        _ => entry.text(),
+        _ => match &entry.by {
+            Some(author) => format!("{message}, by {author}"),
+            None => message,
+        },
     }
 }
 
@@ -115,7 +131,7 @@ fn list(view: &View<'_>, all: &[&Operation]) -> Markup {
                 @let (level, text) = state(operation);
                 li.row id={ "operation-" (operation.id) } {
                     div {
-                        a.name href=(link(&["activity", "operation", operation.id.as_str()])) { (view.words(&operation.title)) }
+                        a.name href=(link(&["activity", "operation", operation.id.as_str()])) { (view.say(&operation.notice())) }
                         (progress(view, operation))
                     }
                     div.end { (parts::state(level, &text)) p.quiet { (time(view, operation)) } }
@@ -135,9 +151,9 @@ fn time(view: &View<'_>, operation: &Operation) -> String {
 /// Its progress, or the cause of its failure.
 fn progress(view: &View<'_>, operation: &Operation) -> Markup {
     html! {
-        @if let Some(error) = &operation.status.error { p.note.bad { (with_commands(&view.words(error))) } }
+        @if let Some(error) = &operation.status.error { p.note.bad { (with_commands(error)) } }
         @if let Some(progress) = operation.progress.as_ref().filter(|_| !operation.status.state.has_ended()) {
-            p.quiet { (view.words(&progress.message)) @if let Some(percent) = progress.percent() { " " (percent) "\u{a0}%" } }
+            p.quiet { (view.say(&progress.notice())) @if let Some(percent) = progress.percent() { " " (percent) "\u{a0}%" } }
             @if let Some(percent) = progress.percent() { meter aria-hidden="true" min="0" max="100" value=(percent) {} }
         }
     }
@@ -151,10 +167,10 @@ fn operation(view: &View<'_>, operation: &Operation) -> Markup {
         ""
     };
     html! {
-        (head(&view.words(&operation.title), Some(("#/activity", "Activity")), html! { div role="status" { (parts::state(level, &text)) } }))
+        (head(&view.say(&operation.notice()), Some(("#/activity", "Activity")), html! { div role="status" { (parts::state(level, &text)) } }))
         div.card {
             (progress(view, operation))
-            @for note in &operation.status.notes { p { (with_commands(&view.words(note))) } }
+            @for note in &operation.status.notes { p { (with_commands(note)) } }
             dl.facts {
                 (fact("Started", &(view.time(operation.meta.created_at) + by)))
                 @if operation.status.state.has_ended() { (fact("Ended", &view.time(operation.meta.updated_at))) }

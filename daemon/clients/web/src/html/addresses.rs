@@ -87,7 +87,7 @@ fn route(view: &View<'_>, route: &RouteStatus) -> Markup {
             div {
                 h3 { a href=(url(route)) target="_blank" rel="noreferrer" { (route.name) } }
                 p.quiet {
-                    (view.words(&route.service)) ", port " (route.port)
+                    (view.member_name(&route.service)) ", port " (route.port)
                     @if !route.reach.is_lan() { " · open to the internet" }
                     @if route.sign_in { " · asks for a sign-in" }
                     @if let Some(issuer) = &certificate.issuer { " · certified by " (issuer) }

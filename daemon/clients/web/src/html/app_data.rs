@@ -9,6 +9,7 @@ use crate::app::App;
 use crate::names::Names;
 use crate::place::{file_link, link};
 use crate::view::View;
+use management::RestoreNotice;
 use maud::{Markup, html};
 use model::{BackupPlace, Snapshot, SnapshotTag, is_anonymous_name};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +22,7 @@ pub(super) fn tab(view: &View<'_>, app: &App<'_>) -> Markup {
             ul.rows {
                 @for (volume, target) in &volumes {
                     li.row {
-                        div { a.name href=(file_link(volume, "", &[])) { (view.words(volume)) } p.quiet { "At " (target) " in the app" } }
+                        div { a.name href=(file_link(volume, "", &[])) { (view.volume_name(volume)) } p.quiet { "At " (target) " in the app" } }
                     }
                 }
             }
@@ -80,21 +81,21 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
 }
 
 /// The question if the chosen backup is from after a loss of files.
-pub(crate) fn loss_question(names: &Names, notices: &[String]) -> Markup {
+pub(crate) fn loss_question(names: &Names, notices: &[RestoreNotice]) -> Markup {
     html! {
         div.fields data-plan {
-            @for notice in notices { p.note { (names.words(notice)) } }
+            @for notice in notices { p.note { (names.say(&notice.notice())) } }
             button.danger name="act" value="restore-app-after-loss" { "Restore this backup anyway" }
         }
     }
 }
 
 /// The question if the chosen backup restores only some of the app's volumes. `act` is the form's action that agrees.
-pub(crate) fn question(names: &Names, notices: &[String], act: &str) -> Markup {
+pub(crate) fn question(names: &Names, notices: &[RestoreNotice], act: &str) -> Markup {
     html! {
         div.fields data-plan {
             p.note { "This backup restores only a part of an app, whose volumes may not match afterwards." }
-            @for notice in notices { p { (names.words(notice)) } }
+            @for notice in notices { p { (names.say(&notice.notice())) } }
             button.danger name="act" value=(act) { "Restore that part" }
         }
     }

@@ -62,7 +62,7 @@ fn card(view: &View<'_>, service: &Service) -> Markup {
     };
     html! {
         section.card id={ "settings-" (spec.name) } {
-            h2 { (view.words(&spec.name)) }
+            h2 { (view.member_name(&spec.name)) }
             @for setting in Setting::ALL.into_iter().filter(is_shown) { (field(spec, setting)) }
             @if view.is_admin() && !Object::Service(service).mounts().is_empty() {
                 @let paths = html! { (field(spec, Setting::Include)) (field(spec, Setting::Exclude)) };

@@ -56,7 +56,7 @@ pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
         }
         ["key"] => repository::key(view),
         ["volume", name, rest @ ..] => {
-            html! { (head(&format!("Backups of {}", view.words(name)), ABOVE, html! {})) (volume(view, name, rest)) }
+            html! { (head(&format!("Backups of {}", view.volume_name(name)), ABOVE, html! {})) (volume(view, name, rest)) }
         }
         _ => return None,
     })
@@ -174,7 +174,7 @@ pub(super) fn unsaved(view: &View<'_>, app: Option<&str>) -> Markup {
     html! {
         @for status in shown {
             @if let Some(notice) = status.unsaved_notice() {
-                p.note { (view.words(&notice)) " " a href=(link(&["apps", &status.app.name, "settings"])) { "Choose what is backed up" } }
+                p.note { (view.say(&notice)) " " a href=(link(&["apps", &status.app.name, "settings"])) { "Choose what is backed up" } }
             }
         }
     }
@@ -197,7 +197,7 @@ fn saved(view: &View<'_>) -> Markup {
                     li.row {
                         div {
                             h3 { @match (newest.volume(), newest.image()) {
-                                (Some(name), _) => { a.name href=(link(&["backups", "volume", name])) { (view.words(name)) } }
+                                (Some(name), _) => { a.name href=(link(&["backups", "volume", name])) { (view.volume_name(name)) } }
                                 (_, Some(name)) => { "The image " (name) }
                                 _ => "The cluster's apps, secrets and settings",
                             } }
@@ -263,12 +263,12 @@ fn restore(view: &View<'_>, name: &str, (place, snapshot): &(BackupPlace, Snapsh
         .into_iter()
         .any(|object| object.uses(name) && object.is_alive(view.state));
     let replace = html! {
-        p { "All changes to " (view.words(name)) " since " (time(view, snapshot)) " are lost." }
+        p { "All changes to " (view.volume_name(name)) " since " (time(view, snapshot)) " are lost." }
         (member::users(view, name))
         @if is_in_use {
             p.note { "Stop what uses the volume first." }
         } @else {
-            (target.question("replace-form", board.clone(), ("replace", &format!("Restore {}", view.words(name)))))
+            (target.question("replace-form", board.clone(), ("replace", &format!("Restore {}", view.volume_name(name)))))
         }
     };
     let copy = html! { (input("Name", "name").value(&format!("{}-restored", name.rsplit('/').next().unwrap_or(name))).required()) (board) };

@@ -14,7 +14,7 @@ use management::api;
 use maud::{Markup, html};
 use model::settings::TIME_ZONE;
 use model::usage_history::{Period, SeriesKind};
-use model::{Availability, Node, NodeState, SubjectKind, TakeoverStatus};
+use model::{Availability, Node, NodeState, Notice, SubjectKind, TakeoverStatus};
 
 pub(super) const ABOVE: Option<(&str, &str)> = Some(("#/boards", "Boards"));
 const DRAINED: &str = "Its services move to other boards, with their volumes. Services that can only run here stop until it runs services again.";
@@ -200,7 +200,7 @@ fn takeover(view: &View<'_>) -> Markup {
                 @let fields = html! {
                     p { "This board continues as the manager, in place of " (status.manager) "." }
                     @if !status.left_behind.is_empty() {
-                        p.note { "Only " (status.manager) " has " (view.words(&status.left_behind.join(", "))) ". Their services wait for it." }
+                        p.note { "Only " (status.manager) " has " (view.say(&Notice::join(status.left_behind.iter().map(|name| Notice::volume(name)), ", "))) ". Their services wait for it." }
                     }
                     // The field exists only with the text that it confirms.
                     @if !status.outdated.is_empty() {

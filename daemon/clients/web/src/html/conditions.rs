@@ -8,7 +8,7 @@ use crate::place::escape;
 use crate::rows::lasting;
 use crate::view::View;
 use maud::{Markup, html};
-use model::{Condition, ConditionKind, RemedyAction, SubjectKind};
+use model::{Condition, ConditionKind, Notice, RemedyAction, SubjectKind};
 use std::collections::BTreeSet;
 
 /// The most conditions in a list: a lost board may take hundreds of services with it.
@@ -99,9 +99,9 @@ fn entry(view: &View<'_>, condition: &Condition, has_steps: bool, can_dismiss: b
         li.row.entry data-note=[key] {
             div {
                 (heading(view, condition, &title(view, condition), ""))
-                p { (with_commands(&view.words(&condition.message))) @if condition.blocks_scheduling { " · no app can start there" } }
+                p { (with_commands(&view.say(&condition.notice()))) @if condition.blocks_scheduling { " · no app can start there" } }
                 @if !condition.advice.is_empty() {
-                    @if has_remedy { (details(condition)) } @else { p.quiet { "What to do: " (with_commands(&view.words(&condition.advice))) } }
+                    @if has_remedy { (details(condition)) } @else { p.quiet { "What to do: " (with_commands(&condition.advice)) } }
                 }
             }
             (remedies::button(view, condition, !has_steps))
@@ -115,19 +115,20 @@ pub(super) fn title(view: &View<'_>, condition: &Condition) -> String {
     let subject = &condition.subject;
     match subject.kind {
         SubjectKind::Service | SubjectKind::App => view.title(remedies::app_of(view, condition)).to_owned(),
-        SubjectKind::Volume if view.words(&subject.name) != subject.name => view.words(&subject.name),
-        _ => name(condition),
+        _ => view.say(&name(condition)),
     }
 }
 
 /// The subject of a condition by its own name.
-pub(super) fn name(condition: &Condition) -> String {
+pub(super) fn name(condition: &Condition) -> Notice {
     let subject = &condition.subject;
     match subject.kind {
-        SubjectKind::Board | SubjectKind::Service | SubjectKind::App => subject.name.clone(),
-        SubjectKind::Volume if subject.name.starts_with('/') => format!("Folder {}", subject.name),
-        SubjectKind::Volume => format!("Volume {}", subject.name),
-        SubjectKind::Backups => "The backup".to_owned(),
-        SubjectKind::Cluster => "The cluster".to_owned(),
+        SubjectKind::Board => Notice::from(&subject.name),
+        SubjectKind::Service => Notice::member(&subject.name),
+        SubjectKind::App => Notice::app(&subject.name),
+        SubjectKind::Volume if subject.name.starts_with('/') => format!("Folder {}", subject.name).into(),
+        SubjectKind::Volume => Notice::volume(&subject.name).with_noun("Volume"),
+        SubjectKind::Backups => "The backup".into(),
+        SubjectKind::Cluster => "The cluster".into(),
     }
 }

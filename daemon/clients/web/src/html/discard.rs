@@ -52,7 +52,7 @@ pub(super) fn lost_volumes(view: &View<'_>, is_lost: &dyn Fn(&LocalCopy) -> bool
     all.retain(|one| one.primary().is_some_and(|copy| copy.has_data() && is_lost(copy)));
     html! {
         @for one in &all {
-            p { b { (view.words(&one.name)) } ": " (amount(view, None, [one.last_backup.as_ref(), one.second_backup.as_ref()])) }
+            p { b { (view.volume_name(&one.name)) } ": " (amount(view, None, [one.last_backup.as_ref(), one.second_backup.as_ref()])) }
         }
     }
 }

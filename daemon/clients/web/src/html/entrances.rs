@@ -16,7 +16,7 @@ pub(super) fn card(view: &View<'_>, status: &AppStatus) -> Markup {
         let service = if has_several { one.service.as_str() } else { "" };
         fact(
             &one.title(),
-            &joined(&[&view.words(service), &one.clients(), &one.proof()]),
+            &joined(&[&view.member_name(service), &one.clients(), &one.proof()]),
         )
     };
     let services = view

@@ -192,7 +192,8 @@ pub(super) fn findings(check: &Check) -> Markup {
     let (names, mut all) = (Names::of_plan(check), check.problems.clone());
     for problem in &mut all {
         if matches!(problem.severity, Severity::Question | Severity::Caution) {
-            problem.text = names.words(&problem.text);
+            problem.text = names.say(&problem.notice());
+            problem.mentions.clear();
         }
     }
     problems(&all, VARIABLE)
@@ -288,7 +289,7 @@ pub(super) fn versions(view: &View<'_>, name: &str) -> Markup {
                     h2 { "Version " (number) }
                     @if Some(at) == current { (parts::state(Level::Quiet, "current")) }
                     @if let Some(outcome) = version.outcome { (parts::state(if outcome == Outcome::Ran { Level::Well } else { Level::Bad }, outcome.as_str())) }
-                    p.quiet { (view.time(version.created_at)) @if let Some(author) = &version.author { ", " (view.words(&format!("by {author}"))) } @if let Some(base) = &version.source.base { ", from " (base.title()) } }
+                    p.quiet { (view.time(version.created_at)) @if let Some(author) = &version.author { ", by " (author) } @if let Some(base) = &version.source.base { ", from " (base.title()) } }
                 }
                 @match Version::current(&versions[at + 1..]) {
                     Some(before) => (difference::of_sources(&before.source, &version.source)),

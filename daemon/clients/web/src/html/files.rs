@@ -65,8 +65,8 @@ pub(super) fn place(view: &View<'_>, volume: &str, rest: &[&str]) -> Option<Mark
     });
     let title = path.rsplit('/').find(|name| !name.is_empty()).unwrap_or("Files");
     Some(html! {
-        (head(title, Some((&link(&["storage", volume]), &view.words(volume))), html! {}))
-        (trail(&view.words(volume), path, &|path| file_link(volume, path, &[])))
+        (head(title, Some((&link(&["storage", volume]), &view.volume_name(volume))), html! {}))
+        (trail(&view.volume_name(volume), path, &|path| file_link(volume, path, &[])))
         (content.unwrap_or_else(|note| note))
     })
 }

@@ -52,7 +52,7 @@ fn folder(
         .find(|name| !name.is_empty())
         .unwrap_or(partition.name());
     let fields = html! {
-        (input(&format!("Copy all of {name} to this folder of {}", view.words(volume)), "to").value(&file_path(to, name)))
+        (input(&format!("Copy all of {name} to this folder of {}", view.volume_name(volume)), "to").value(&file_path(to, name)))
         p.quiet { "The disk is only read. No file of the volume is replaced." }
     };
     html! {

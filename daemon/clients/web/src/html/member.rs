@@ -37,9 +37,9 @@ pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Mark
     html! {
         @if !row.notes.is_empty() {
             div class=(note_class(row.level)) {
-                @for note in row.notes.iter().rev() { p { (view.words(note)) } }
-                @if let Some((done, all)) = row.download {
-                    meter aria-hidden="true" min="0" max=(all) value=(done) data-pull=(row.id) {}
+                @for note in row.notes.iter().rev() { p { (note) } }
+                @if let Some(download) = row.download {
+                    meter aria-hidden="true" min="0" max=(download.total) value=(download.current) data-pull=(row.id) {}
                     p data-own {}
                 }
                 @if !steps.is_empty() { div.buttons { @for (link, label) in steps { a.button href=(link) { (label) } } } }
@@ -64,7 +64,7 @@ pub(super) fn overview(view: &View<'_>, app: &App<'_>, member: &Member<'_>, usag
                 @if !used.is_empty() { (fact("Uses", &used)) }
                 @if !mounts.is_empty() {
                     div { dt { "Data" } dd { @for (source, target) in mounts { p {
-                        @if source.starts_with('/') { (source) } @else { a href=(link(&["storage", source])) { (view.words(source)) } }
+                        @if source.starts_with('/') { (source) } @else { a href=(link(&["storage", source])) { (view.volume_name(source)) } }
                         span.quiet { " at " (target) }
                     } } } }
                 }
@@ -87,8 +87,8 @@ pub(super) fn overview(view: &View<'_>, app: &App<'_>, member: &Member<'_>, usag
 /// A member's name in the owner's words.
 pub(super) fn title(view: &View<'_>, member: &Member<'_>) -> String {
     match member.object {
-        Object::Service(service) => view.words(&service.spec.name),
-        Object::Container(container) => view.words(container.name()),
+        Object::Service(service) => view.member_name(&service.spec.name),
+        Object::Container(container) => view.member_name(container.name()),
     }
 }
 
@@ -147,8 +147,9 @@ pub(super) fn update(view: &View<'_>, service: &Service) -> Markup {
             @let hidden = [("digest", failure.digest.as_str())];
             @if let Some(time) = failure.snapshots.iter().map(|one| one.time).min() {
                 @let others = failure.sharing_note(service.app(), &view.state.services);
-                @let means = format!("All changes to {} since {} are lost. The services stop meanwhile.{others}", failure.volumes().join(", "), view.time(time));
-                (Target(&to, &hidden).confirm(&format!("restore-{}", service.id), &view.words(&means), ("restore", "Restore the data from before the update")))
+                @let volumes = Vec::from_iter(failure.volumes().iter().map(|name| view.volume_name(name))).join(", ");
+                @let means = format!("All changes to {volumes} since {} are lost. The services stop meanwhile.{others}", view.time(time));
+                (Target(&to, &hidden).confirm(&format!("restore-{}", service.id), &means, ("restore", "Restore the data from before the update")))
             }
             (Target(&to, &hidden).buttons(&format!("dismiss-{}", service.id), &[("dismiss", "Keep the data, and clear the warning")]))
         } @else if let Some(newer) = updates.newer.as_ref().filter(|newer| newer.replaces == service.spec.image()) {

@@ -122,7 +122,7 @@ pub(super) fn folder(
         }
     };
     html! {
-        h3 { a href=(href(&[])) { (view.words(name)) } @for (at, part) in path.iter().enumerate() { " / " a href=(href(&path[..=at])) { (part) } } }
+        h3 { a href=(href(&[])) { (view.volume_name(name)) } @for (at, part) in path.iter().enumerate() { " / " a href=(href(&path[..=at])) { (part) } } }
         @match listing {
             Ok(Value::Null) => { p.none { "This backup has no such folder." } }
             Ok(listing) => {

@@ -31,7 +31,7 @@ fn amounts(view: &View<'_>, app: &str) -> Result<Markup, Markup> {
     Ok(html! {
         @for (title, own) in status.titled_volumes().filter(|(_, own)| !own.name.starts_with('/')) {
             @let bytes = listed.iter().find(|one| one.volume.name == own.name).and_then(|one| one.bytes);
-            p { b { (view.words(&title)) } ": " (discard::amount(view, bytes, [own.last_backup.as_ref(), own.second_backup.as_ref()])) }
+            p { b { (view.say(&title)) } ": " (discard::amount(view, bytes, [own.last_backup.as_ref(), own.second_backup.as_ref()])) }
         }
     })
 }
@@ -40,7 +40,7 @@ fn amounts(view: &View<'_>, app: &str) -> Result<Markup, Markup> {
 pub(crate) fn question(names: &Names, app: &str, volumes: &AppVolumes) -> Markup {
     html! {
         div data-plan {
-            @for sentence in volumes.consequences() { p.note { (names.words(&sentence)) } }
+            @for sentence in volumes.consequences() { p.note { (names.say(&sentence)) } }
             input type="hidden" name="volumes" value=(volumes.own.join(" "));
             button.danger name="act" value="remove-with-volumes" { "Delete " (names.title(app)) " and its data" }
         }

@@ -40,7 +40,7 @@ fn volumes(view: &View<'_>, apps: &[App<'_>]) -> Markup {
             li.row {
                 @if let Some(app) = one.users(apps).into_iter().next() { (icon::app(view, app)) } @else { span.icon {} }
                 div {
-                    h3 { a.name href=(link(&["storage", &one.volume.name])) { (view.words(&one.volume.name)) } }
+                    h3 { a.name href=(link(&["storage", &one.volume.name])) { (view.volume_name(&one.volume.name)) } }
                     p.quiet { (joined(&[if users.is_empty() { "not in use" } else { &users }, &one.place()])) }
                 }
                 div.end { p { (one.size()) } (parts::state(level, state)) }
@@ -129,7 +129,7 @@ fn disk(view: &View<'_>, disk: &DataDisk) -> Markup {
                 p.quiet { (joined(&[&disk.board, disk.id(), &free, &disk.health.summary()])) }
             }
             @if !disk.message.is_empty() { p.note { (disk.message) } }
-            @if !disk.volumes.is_empty() { p.ports { "Volumes:" @for name in &disk.volumes { a href=(link(&["storage", name])) { (view.words(name)) } } } }
+            @if !disk.volumes.is_empty() { p.ports { "Volumes:" @for name in &disk.volumes { a href=(link(&["storage", name])) { (view.volume_name(name)) } } } }
             @if disk.has_backups {
                 p {
                     "This disk has backups."

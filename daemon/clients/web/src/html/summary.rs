@@ -6,7 +6,7 @@ use crate::conditions::level;
 use crate::rows::Row;
 use crate::view::View;
 use maud::{Markup, html};
-use model::Condition;
+use model::{Condition, Notice};
 use std::collections::BTreeSet;
 
 /// The things that need attention in a few words, and the place that shows the first.
@@ -39,7 +39,7 @@ pub(super) fn concern(view: &View<'_>, apps: &[App<'_>]) -> Option<Concern> {
         &view.state.conditions,
         &super::boards::all(view.state),
         &rows,
-        |name| view.words(name),
+        |name| view.say(name),
     )
 }
 
@@ -47,32 +47,37 @@ fn concern_of(
     conditions: &[Condition],
     boards: &[Board],
     rows: &[&Row],
-    words: impl Fn(&str) -> String,
+    say: impl Fn(&Notice) -> String,
 ) -> Option<Concern> {
     let of_conditions = conditions.iter().map(|condition| {
         let name = super::conditions::name(condition);
         (level(condition), name, "#/apps".to_owned(), &condition.subject.id)
     });
     // Containers have no conditions, and a board may be shown as offline before the leader marks it as down.
-    let of_boards = boards
-        .iter()
-        .map(|board| (board.level, board.name.clone(), "#/boards".to_owned(), &board.id));
+    let of_boards = boards.iter().map(|board| {
+        (
+            board.level,
+            Notice::from(&board.name),
+            "#/boards".to_owned(),
+            &board.id,
+        )
+    });
     let of_rows = rows
         .iter()
-        .map(|row| (row.level, row.name.clone(), "#/apps".to_owned(), &row.id));
+        .map(|row| (row.level, Notice::member(&row.name), "#/apps".to_owned(), &row.id));
     let mut unwell: Vec<_> = of_conditions.chain(of_boards).chain(of_rows).collect();
     unwell.retain(|(level, ..)| matches!(level, Level::Warm | Level::Bad));
     let is_bad = unwell.iter().any(|(level, ..)| *level == Level::Bad);
     let mut seen = BTreeSet::new();
     unwell.retain(|(_, name, _, id)| {
         seen.insert(if id.is_empty() {
-            name.clone()
+            name.text.clone()
         } else {
             (*id).clone()
         })
     });
     let (_, name, place, _) = unwell.first()?;
-    let name = words(name);
+    let name = say(name);
     let level = if is_bad { Level::Bad } else { Level::Warm };
     let text = match unwell.len() - 1 {
         0 => format!("{name} needs attention"),
@@ -141,7 +146,7 @@ mod tests {
             let rows: Vec<&Row> = services.iter().chain(&containers).collect();
             let shown = summary(
                 false,
-                concern_of(&[], &boards, &rows, str::to_owned),
+                concern_of(&[], &boards, &rows, Notice::to_string),
                 boards.len(),
             )
             .into_string();
@@ -159,7 +164,7 @@ mod tests {
                 .map(|kind| Condition::new(*kind, "").about(Subject::backups()));
             summary(
                 false,
-                concern_of(&conditions.collect::<Vec<_>>(), &[], &[], str::to_owned),
+                concern_of(&conditions.collect::<Vec<_>>(), &[], &[], Notice::to_string),
                 1,
             )
             .into_string()

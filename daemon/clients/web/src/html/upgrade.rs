@@ -69,7 +69,7 @@ pub(crate) fn plan(check: &Check, installed: &Source, unsaved: &[String], form: 
         @if unsaved.is_empty() {
             (file::buttons(check, true))
         } @else {
-            p.note { "A newer program may change its data for good. There is no backup of " (Names::of_plan(check).words(&model::first_names(unsaved))) " from the last hour." }
+            p.note { "A newer program may change its data for good. There is no backup of " (Names::of_plan(check).say(&model::Notice::volumes(unsaved))) " from the last hour." }
             div.buttons {
                 button.first name="act" value="back-up" { "Back up first" }
                 button.danger name="act" value=(START_UNSAVED) { "Apply without a backup" }

@@ -169,7 +169,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Mar
     let above = Some(("#/storage", "Storage"));
     let all = match all(view) {
         Ok(all) => all,
-        Err(note) => return Some(html! { (head(&view.words(name), above, html! {})) (note) }),
+        Err(note) => return Some(html! { (head(&view.volume_name(name), above, html! {})) (note) }),
     };
     let one = all
         .iter()
@@ -179,7 +179,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Mar
         (one.state(), one.users(apps), Subject::volume(plain(&one.volume)));
     let files = html! { @if view.is_admin() { a.button.first href=(file_link(name, "", &[])) { "Files" } } };
     Some(html! {
-        (head(&view.words(name), above, html! { (parts::state(level, state)) (files) }))
+        (head(&view.volume_name(name), above, html! { (parts::state(level, state)) (files) }))
         (conditions::section(view, "attention", false, &|condition| condition.subject == subject))
         div.card #facts {
             dl.facts {

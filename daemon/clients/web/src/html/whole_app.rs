@@ -8,8 +8,8 @@ use crate::names::Names;
 use crate::order;
 use crate::place::link;
 use crate::view::View;
-use management::api;
 use management::{AppStatus, AppVolume, RecoveryOffer};
+use management::{RestoreNotice, api};
 use maud::{Markup, html};
 use model::{CARD, DiskState, Node, NodeState};
 
@@ -26,12 +26,12 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
     html! {
         (update(&status))
         section.card #whole-app {
-            @if is_whole { p { (view.words(&status.survival())) } }
-            @if let Some(notice) = status.sleep_notice() { p #sleep { (view.words(&notice)) } }
-            @if status.titled_volumes().next().is_some() { dl.facts { @for (title, volume) in status.titled_volumes() { (fact(&view.words(&title), &place(view, volume))) } } }
-            @for gap in status.backup_gaps(&|time| format!("on {}", view.time(time))) { p { (view.words(&gap)) } }
+            @if is_whole { p { (view.say(&status.survival())) } }
+            @if let Some(notice) = status.sleep_notice() { p #sleep { (view.say(&notice)) } }
+            @if status.titled_volumes().next().is_some() { dl.facts { @for (title, volume) in status.titled_volumes() { (fact(&view.say(&title), &place(view, volume))) } } }
+            @for gap in status.backup_gaps(&|time| format!("on {}", view.time(time))) { p { (view.say(&gap)) } }
             @if status.titled_volumes().any(|(_, volume)| volume.last_backup.is_some()) { (proof(view, &status)) }
-            @for warning in status.backup_warnings(view.now) { p.note { (view.words(&warning)) } }
+            @for warning in status.backup_warnings(view.now) { p.note { (view.say(&warning)) } }
             @if view.is_admin() && !is_whole { (giving_up(view, &status, "continue-app")) }
             @if status.app.unfinished_restore.is_none() {
                 @if view.may_deploy() { (run_buttons(target, &status)) }
@@ -96,7 +96,7 @@ fn proof(view: &View<'_>, status: &AppStatus) -> Markup {
         format!("on {}", view.time(time))
     });
     html! {
-        p #proof { (view.words(&summary)) }
+        p #proof { (summary) }
         @if view.is_admin() { (Target(super::backups::TO, &[("volume", &status.app.name)]).buttons("prove", &buttons)) }
     }
 }
@@ -186,7 +186,7 @@ fn protection(view: &View<'_>, target: Target<'_>, status: &AppStatus) -> Markup
     let fields = html! {
         p { "A second board keeps a copy of every write, and the app is no longer bound to one board. It stops for a moment for each volume." }
         @for volume in local {
-            (input(&format!("Size of {} in GB", view.words(&volume.name)), &format!("size:{}", volume.name)).kind("number").example("1.5 times its files, at least 1"))
+            (input(&format!("Size of {} in GB", view.volume_name(&volume.name)), &format!("size:{}", volume.name)).kind("number").example("1.5 times its files, at least 1"))
         }
     };
     fold(
@@ -214,7 +214,7 @@ pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup 
         .find(|volume| volume.is_lost && (volume.is_replicated || lacks_backup(volume)));
     let Some(offer) = offers.first().filter(|_| unsaved.is_none()) else {
         let reason = match unsaved {
-            Some(volume) => format!("no backup can stand in for {}", view.words(&volume.name)),
+            Some(volume) => format!("no backup can stand in for {}", view.volume_name(&volume.name)),
             None => status
                 .absent_backups()
                 .unwrap_or_else(|| "no place has all of its backups".to_owned()),
@@ -233,7 +233,7 @@ pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup 
         "Continue from the last backup"
     };
     let fields = html! {
-        p { @if loss.is_empty() { "No data is lost." } @else { (view.words(&loss.join(" "))) } }
+        p { @if loss.is_empty() { "No data is lost." } @else { (view.say(&model::Notice::join(loss.iter().cloned(), " "))) } }
         (backup_choice(view, &offers))
         (choice("Board", &places))
     };
@@ -241,11 +241,11 @@ pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup 
 }
 
 /// The question before an app continues without its newest backups.
-pub(crate) fn passed_over_question(names: &Names, notices: &[String]) -> Markup {
+pub(crate) fn passed_over_question(names: &Names, notices: &[RestoreNotice]) -> Markup {
     html! {
         div.fields data-plan {
             p.note { "The app can't continue from its newest backups. They are kept, and you can get their files under Backups." }
-            @for notice in notices { p { (names.words(notice)) } }
+            @for notice in notices { p { (names.say(&notice.notice())) } }
             button.danger name="act" value="continue-anyway" { "Continue anyway" }
         }
     }

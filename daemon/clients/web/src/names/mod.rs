@@ -1,6 +1,6 @@
 //! The owner's names for apps and their parts: "Gitea" and "Gitea's db" for `gitea_gitea` and `gitea_db`.
 
-mod words;
+mod mentions;
 
 use crate::app::Object;
 use crate::cluster::ClusterState;
@@ -8,7 +8,7 @@ use apps::{Check, Kind};
 use client::ApiClient;
 use management::api;
 use management::catalog::OWN_STORE;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -22,12 +22,10 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct Names {
     /// The app of each service and container.
     members: BTreeMap<String, String>,
-    /// The volumes that services and containers mount.
-    volumes: BTreeSet<String>,
+
     /// The apps that the API lists, each with its origin unless the app is built in or the owner's own.
     origins: BTreeMap<String, Option<Origin>>,
-    /// The host names, which tell volumes of one name apart: `home-1/gitea_data`.
-    boards: Vec<String>,
+
     read_at: Option<Instant>,
 }
 
@@ -43,18 +41,12 @@ pub(crate) struct Origin {
 impl Names {
     /// The names in a plan, which the cluster may not have yet.
     pub fn of_plan(check: &Check) -> Self {
-        let named = |kind: Kind| {
-            check
-                .plan
-                .iter()
-                .filter(move |step| step.kind == kind)
-                .map(|step| step.name.clone())
-        };
+        let services = check.plan.iter().filter(|step| step.kind == Kind::Service);
         Self {
-            members: named(Kind::Service)
-                .map(|name| (name, check.name.clone()))
+            members: services
+                .map(|step| (step.name.clone(), check.name.clone()))
                 .collect(),
-            volumes: named(Kind::Volume).collect(),
+
             ..Self::default()
         }
     }
@@ -65,8 +57,7 @@ impl Names {
         let is_fresh = members == self.members && self.read_at.is_some_and(|at| at.elapsed() < MAX_AGE);
         if state.silence.is_none() && !is_fresh {
             (self.members, self.read_at) = (members, Some(Instant::now()));
-            self.volumes = volumes(state);
-            self.boards = Vec::from_iter(state.nodes.iter().map(|node| node.description.hostname.clone()));
+
             let _timeout = tokio::time::timeout(TIMEOUT, Box::pin(self.read_origins(engine))).await;
         }
         self
@@ -122,7 +113,7 @@ impl Names {
     }
 
     /// The owner's name for a service, container, volume or network of a stack or project.
-    fn part(&self, name: &str) -> Option<String> {
+    pub fn part(&self, name: &str) -> Option<String> {
         let (app, part) = self.split(name)?;
         let letters = |text: &str| text.replace(['-', '_'], "");
         let is_alone = self.members.contains_key(name)
@@ -171,23 +162,6 @@ fn members(state: &ClusterState) -> BTreeMap<String, String> {
     Object::all(state).into_iter().map(named).collect()
 }
 
-fn volumes(state: &ClusterState) -> BTreeSet<String> {
-    let specs = state
-        .services
-        .iter()
-        .filter_map(|service| service.spec.task_template.container_spec.as_ref());
-    let of_services = specs
-        .flat_map(|spec| spec.mounts.iter().flatten())
-        .filter_map(|mount| mount.source.clone());
-    let mounts = state
-        .containers
-        .iter()
-        .flat_map(|container| container.mounts.iter().flatten());
-    of_services
-        .chain(mounts.filter_map(|mount| mount.name.clone()))
-        .collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -217,8 +191,8 @@ mod tests {
         for state in [healthy, silent] {
             names = names.updated(&engine, &state).await;
             assert_eq!(
-                names.words("diary_web, volume diary_pages"),
-                "Dear Diary, Dear Diary's pages"
+                [names.member("diary_web"), names.volume("diary_pages")],
+                ["Dear Diary", "Dear Diary's pages"]
             );
             assert_eq!([names.title("gitea"), names.title("blog")], ["Gitea", "blog"]);
         }

@@ -113,6 +113,7 @@ impl Observation {
             alert.count += 1;
             let merged = &mut alert.condition;
             merged.message = one_line(&merged.message, MAX_TEXT);
+            merged.mentions.clear();
             merged.advice = one_line(&merged.advice, MAX_TEXT);
             merged.subject.name = one_line(&merged.subject.name, MAX_NAME);
         }

@@ -2,7 +2,7 @@
 
 use crate::ClusterView;
 use management::{App, AppStatus};
-use model::{Condition, ConditionKind, Subject, SubjectKind};
+use model::{Condition, ConditionKind, Notice, Subject, SubjectKind, notice};
 
 pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
     let failed = cluster.view.apps().filter_map(|app| failed_rehearsal(app));
@@ -51,10 +51,11 @@ fn unfinished_restore(cluster: &ClusterView, app: &App) -> Option<Condition> {
     {
         return None;
     }
-    let message = format!(
-        "its restore ended halfway, so it does not start: {} may be of different moments",
-        model::first_names(&restore.volumes)
-    );
+    let message = notice![
+        "its restore ended halfway, so it does not start: ",
+        Notice::volumes(&restore.volumes),
+        " may be of different moments"
+    ];
     let condition = Condition::new(ConditionKind::RestoreUnfinished, message).about(Subject::new(
         SubjectKind::App,
         name,
@@ -111,10 +112,10 @@ fn at_risk(cluster: &ClusterView) -> Vec<Condition> {
 
 fn unprotected(status: &AppStatus) -> Condition {
     let name = &status.app.name;
-    let message = format!(
-        "it would not survive the loss of a board: {}",
-        status.risks.join("; ")
-    );
+    let message = notice![
+        "it would not survive the loss of a board: ",
+        status.list(&status.risks, "; ")
+    ];
     let advice = format!(
         "\"bramble app protect {name}\" protects it again, \"bramble app protect {name} --off\" ends this warning"
     );

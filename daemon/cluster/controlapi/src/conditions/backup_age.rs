@@ -2,7 +2,7 @@
 
 use crate::ClusterView;
 use management::{AnonymousBackup, App};
-use model::{BackupPlace, Condition, ConditionKind, Subject, SubjectKind, Timestamp, first_names};
+use model::{BackupPlace, Condition, ConditionKind, Notice, Subject, SubjectKind, Timestamp, notice};
 use plan::BackupAge;
 use state::View;
 
@@ -59,12 +59,11 @@ fn of_place(view: &View, age: &BackupAge, place: BackupPlace) -> Option<Conditio
     old.sort();
     let oldest = old.iter().map(|(_, time)| *time).min()?;
     let names: Vec<String> = old.into_iter().map(|(name, _)| name).collect();
-    let text = format!(
-        "these volumes have no recent backup{}: {}. The oldest was last saved on {}",
-        place.suffix(),
-        first_names(&names),
-        oldest.strftime("%Y-%m-%d")
-    );
+    let text = notice![
+        format!("these volumes have no recent backup{}: ", place.suffix()),
+        Notice::volumes(&names),
+        format!(". The oldest was last saved on {}", oldest.strftime("%Y-%m-%d"))
+    ];
     let advice = match age.has_schedule() {
         true => "run bramble backup, which says why a volume is not saved",
         false => "\"bramble backup\" saves them now, \"bramble backup --schedule 03:00\" every night",

@@ -2,7 +2,7 @@
 
 use crate::ClusterView;
 use model::{
-    BackupPlace, Condition, ConditionKind, Contents, Mount, Service, Subject, SubjectKind, first_names,
+    BackupPlace, Condition, ConditionKind, Contents, Mount, Notice, Service, Subject, SubjectKind, notice,
 };
 use spec::{BackupChoice, EXCLUDE_LABEL, INCLUDE_LABEL};
 use state::View;
@@ -38,10 +38,8 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
         }
     }
     let hint = |(app, names): (&str, BTreeSet<String>)| {
-        let text = format!(
-            "it writes to {}, which backups don't save",
-            first_names(&Vec::from_iter(names))
-        );
+        let volumes = Notice::volumes(&Vec::from_iter(names));
+        let text = notice!["it writes to ", volumes, ", which backups don't save"];
         Condition::new(ConditionKind::DataNotSaved, text).about(Subject::new(SubjectKind::App, app, "")).advise(format!(
             "to save a folder of a board, add its path in the container to the label {INCLUDE_LABEL}; to do without a backup, add it to {EXCLUDE_LABEL}"
         ))

@@ -6,8 +6,8 @@ use model::settings::backup::{
     DAMAGED, FAILED, FOREIGN, LAST, REPOSITORY, SCHEDULE, UNFINISHED, UNREPAIRED, counted_from,
 };
 use model::{
-    BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, RemedyAction, Secret, Subject,
-    Timestamp, first_names, is_being_filled,
+    BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, Notice, RemedyAction, Secret,
+    Subject, Timestamp, is_being_filled, notice,
 };
 use spec::Schedule;
 use std::sync::Arc;
@@ -62,11 +62,12 @@ fn left_out(cluster: &ClusterView) -> Vec<(Arc<Node>, Vec<String>)> {
 }
 
 fn of_untrusted_worker(node: &Node, volumes: &[String]) -> Condition {
-    let text = format!(
-        "these volumes of {} are not saved, as the cluster does not trust that worker: {}",
-        node.description.hostname,
-        first_names(volumes)
-    );
+    let text = notice![
+        "these volumes of ",
+        &node.description.hostname,
+        " are not saved, as the cluster does not trust that worker: ",
+        Notice::volumes(volumes)
+    ];
     Condition::new(ConditionKind::BackupLeftOut, text).advise(node.trust_advice())
 }
 
@@ -101,10 +102,10 @@ fn of_shared_disk(cluster: &ClusterView, place: BackupPlace, secret: &Secret) ->
         .filter(shares)
         .map(|volume| volume.name.clone())
         .collect();
-    let text = format!(
-        "these volumes are on {disk}, beside their only backups: {}",
-        first_names(&names)
-    );
+    let text = notice![
+        format!("these volumes are on {disk}, beside their only backups: "),
+        Notice::volumes(&names)
+    ];
     let advice = "move them to another disk (bramble volume move), or add a second place (bramble backup init --second)";
     (!names.is_empty()).then(|| Condition::new(ConditionKind::BackupSharesDisk, text).advise(advice))
 }
@@ -207,7 +208,7 @@ fn of_unsaved_volumes(
     (!names.is_empty()).then(|| {
         Condition::new(
             ConditionKind::NoBackup,
-            format!("{text}{}: {}", place.suffix(), first_names(&names)),
+            notice![text, place.suffix(), ": ", Notice::volumes(&names)],
         )
         .advise(advice)
         .offer(action, "")

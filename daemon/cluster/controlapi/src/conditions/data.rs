@@ -28,5 +28,5 @@ pub(super) fn left_behind(cluster: &ClusterView, service: &Service) -> Option<Co
         "\"docker service rollback {}\" gives them back, \"docker volume rm {}\" deletes them",
         service.spec.name, left.before
     );
-    Some(Condition::new(ConditionKind::DataLeftBehind, left.to_string()).advise(advice))
+    Some(Condition::new(ConditionKind::DataLeftBehind, left.notice()).advise(advice))
 }

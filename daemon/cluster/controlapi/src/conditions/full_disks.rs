@@ -1,6 +1,6 @@
 //! Names the largest volumes of a full card or data disk in its condition, and chooses the remedy by that cause.
 
-use model::{Condition, ConditionKind, NodeId, Remedy, RemedyAction, size_in_words};
+use model::{Condition, ConditionKind, NodeId, Notice, Remedy, RemedyAction, notice, size_in_words};
 use plan::Reports;
 use std::cmp::Reverse;
 
@@ -62,7 +62,10 @@ pub(super) fn name_volumes(reports: &Reports, node: &NodeId, condition: &mut Con
 }
 
 fn name_cause(condition: &mut Condition, volume: &str, share: &str) {
-    condition.message += &format!("; volume {volume} uses {share}");
+    let message = notice![condition.notice(), "; ", Notice::data(volume), " uses ", share];
+    condition.message = message.text;
+    condition.mentions = message.mentions;
+
     condition.advice =
         format!("delete some of its files, or move it with \"bramble volume move {volume} BOARD\"");
     condition.remedy = Some(Remedy {

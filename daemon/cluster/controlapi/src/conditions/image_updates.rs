@@ -3,8 +3,8 @@
 use crate::ClusterView;
 use management::{ImageUpdateState, ImageUpdateStatus};
 use model::{
-    AppUpdateMode, Condition, ConditionKind, Severity, Subject, SubjectKind, first_names, short_digest,
-    tag_and_digest,
+    AppUpdateMode, Condition, ConditionKind, Notice, Severity, Subject, SubjectKind, first_names, notice,
+    short_digest, tag_and_digest,
 };
 
 /// The number of consecutive failed checks from which the condition is a warning: registries have short outages.
@@ -32,7 +32,8 @@ fn failed(app: &ImageUpdateStatus) -> Option<Condition> {
     } else {
         "was rolled back"
     };
-    let message = format!("the update to image {digest} {ending}: {}", failure.error);
+    let image = Notice::term(&format!("image {digest}"), "another image");
+    let message = notice!["the update to ", image, format!(" {ending}: {}", failure.error)];
     let advice = match failure.snapshots.iter().map(|one| one.time).min() {
         Some(time) => format!(
             "that image may have changed {}. To go back to the data of {} and lose later changes, run \"bramble restore \
@@ -93,7 +94,8 @@ fn available(app: &ImageUpdateStatus) -> Option<Condition> {
         .newer
         .as_ref()
         .filter(|_| app.state == ImageUpdateState::Available && app.mode != AppUpdateMode::Off)?;
-    let message = format!("{} has a newer image, {}", tag(app), short_digest(&newer.digest));
+    let digest = Notice::term(&format!(", {}", short_digest(&newer.digest)), "");
+    let message = notice![format!("{} has a newer image", tag(app)), digest];
     let condition = Condition::new(ConditionKind::AppUpdateAvailable, message).since(newer.since);
     Some(condition.advise(format!("install it with \"bramble app update {}\"", app.name)))
 }

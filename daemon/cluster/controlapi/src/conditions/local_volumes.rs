@@ -3,7 +3,7 @@
 use crate::ClusterView;
 use model::{
     Condition, ConditionKind, Contents, LocalCopy, LocalVolume, Service, Severity, Subject, SubjectKind,
-    first_names,
+    first_names, notice,
 };
 use plan::{DataWait, data_waits};
 use rand::Rng;
@@ -16,7 +16,7 @@ pub(super) fn waits(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition>
             .services()
             .find(|service| service.spec.name == wait.service);
         let id = service.map_or("", |service| service.id.as_str());
-        let condition = Condition::new(ConditionKind::WaitsForData, format!("it waits: {}", wait.message));
+        let condition = Condition::new(ConditionKind::WaitsForData, notice!["it waits: ", wait.message]);
         let condition = condition
             .about(Subject::new(SubjectKind::Service, wait.service, id))
             .since(wait.since);

@@ -3,8 +3,8 @@
 use super::data;
 use crate::ClusterView;
 use model::{
-    Condition, ConditionKind, NodeId, Service, Severity, StartWait, Subject, SubjectKind, Task, TaskState,
-    TaskStatus, Timestamp, UpdateState,
+    Condition, ConditionKind, NodeId, Notice, Service, Severity, StartWait, Subject, SubjectKind, Task,
+    TaskState, TaskStatus, Timestamp, UpdateState, notice,
 };
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ enum Replica<'a> {
     /// It is starting, and its wait is normal.
     Waiting(StartWait<'a>, Timestamp),
     /// It fails or can't be placed.
-    Failing { error: &'a str, since: Timestamp },
+    Failing { error: Notice, since: Timestamp },
 }
 
 pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
@@ -59,7 +59,7 @@ fn starting(replicas: &[Replica<'_>]) -> Option<Condition> {
         Replica::Waiting(wait, since) => Some((wait, *since)),
         _ => None,
     })?;
-    Some(Condition::new(ConditionKind::Starting, format!("starting: {wait}")).since(since))
+    Some(Condition::new(ConditionKind::Starting, notice!["starting: ", wait.notice()]).since(since))
 }
 
 fn failing_tasks(service: &Service, replicas: &[Replica<'_>]) -> Option<Condition> {
@@ -75,21 +75,25 @@ fn failing_tasks(service: &Service, replicas: &[Replica<'_>]) -> Option<Conditio
         return None;
     }
     let failing = replicas.iter().filter_map(|replica| match replica {
-        Replica::Failing { error, since } => Some((*since, *error)),
+        Replica::Failing { error, since } => Some((*since, error)),
         _ => None,
     });
     let (since, error) = failing.min()?;
     let wanted = service.spec.replicas().unwrap_or(replicas.len() as u64);
     let (severity, state) = match healthy {
-        _ if service.spec.is_job() => (Severity::Warning, "its last run did not complete".to_owned()),
-        0 => (Severity::Critical, "it does not run".to_owned()),
+        _ if service.spec.is_job() => (Severity::Warning, "its last run did not complete".into()),
+        0 => (Severity::Critical, "it does not run".into()),
         _ => (
             Severity::Warning,
-            format!("{healthy} of {wanted} tasks are running"),
+            notice![
+                format!("{healthy} of {wanted} "),
+                Notice::term("tasks", "programs"),
+                " are running"
+            ],
         ),
     };
     let name = &service.spec.name;
-    let condition = Condition::new(ConditionKind::TasksFailing, format!("{state}: {error}"));
+    let condition = Condition::new(ConditionKind::TasksFailing, notice![state, ": ", error.clone()]);
     let logs = match service.spec.stack() {
         Some(app) => format!("bramble app logs {app} {name}"),
         None => format!("docker service logs {name}"),
@@ -152,10 +156,10 @@ fn replica<'a>(cluster: &ClusterView, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
     let wait =
         StartWait::of(newest, status, cluster.now).filter(|wait| !is_for_stopped_service(cluster, *wait));
     let own = Some(status).filter(|_| is_current && wait.is_none()).into_iter();
-    let mut errors = own
+    match own
         .chain(failed.iter().copied())
-        .filter_map(|status| status.err.as_deref());
-    match errors.find(|error| !error.is_empty()) {
+        .find_map(TaskStatus::error_notice)
+    {
         Some(error) => Replica::Failing {
             error,
             since: failed.last().copied().unwrap_or(status).timestamp,

@@ -170,6 +170,7 @@ impl FakeBoard {
         };
         for current in 1..=chunks {
             context.report(Progress {
+                mentions: Vec::new(),
                 message: "db".to_owned(),
                 current,
                 total: CHUNKS,

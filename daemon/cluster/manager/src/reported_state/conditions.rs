@@ -1,7 +1,7 @@
 //! The conditions that boards report of themselves.
 
 use super::{ReportedState, clocks, shortened};
-use model::{Condition, NodeId};
+use model::{Condition, Mention, NodeId};
 use std::collections::BTreeMap;
 
 /// The most conditions that are kept of one board.
@@ -25,6 +25,7 @@ impl ReportedState {
                 .since
                 .map(|since| clocks::by_our_clock(since, ahead, now)),
             message: shortened(condition.message),
+            mentions: Mention::bounded(condition.mentions),
             advice: shortened(condition.advice),
             remedy: condition.remedy.map(|remedy| model::Remedy {
                 target: shortened(remedy.target),

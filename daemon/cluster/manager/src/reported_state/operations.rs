@@ -2,7 +2,7 @@
 
 use super::{ReportedState, shortened};
 use management::StepEvent;
-use model::{MAX_INVENTORY, NodeId, OperationId, VolumeInventory};
+use model::{MAX_INVENTORY, Mention, NodeId, OperationId, VolumeInventory};
 use plan::StepReport;
 use std::sync::Arc;
 
@@ -29,7 +29,10 @@ impl ReportedState {
     /// Takes a report on a step. Progress is for people, and no reason to plan.
     pub fn take_step(&self, operation: &OperationId, number: u32, mut event: StepEvent) {
         let texts = match &mut event {
-            StepEvent::Progress(progress) => std::slice::from_mut(&mut progress.message),
+            StepEvent::Progress(progress) => {
+                progress.mentions = Mention::bounded(std::mem::take(&mut progress.mentions));
+                std::slice::from_mut(&mut progress.message)
+            }
             StepEvent::Interrupted(text) | StepEvent::Failed(text) => std::slice::from_mut(text),
             StepEvent::Done(output) => {
                 output.notes.truncate(MAX_NOTES);

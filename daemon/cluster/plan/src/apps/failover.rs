@@ -7,7 +7,7 @@ use crate::orchestrator::handover;
 use crate::scheduler::{Demand, NodeSet, Room, demand_of_placed};
 use crate::usage::known_memory;
 use crate::volumes::is_placed;
-use model::{Node, NodeId, Service, ServiceId, Task};
+use model::{Node, NodeId, Notice, Service, ServiceId, Task, notice};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -67,18 +67,19 @@ impl Failovers {
     }
 
     /// A phrase if the loss of some board would leave one of these services without memory.
-    pub(super) fn risk(&mut self, draft: &Draft<'_>, services: &[ServiceId]) -> Option<String> {
+    pub(super) fn risk(&mut self, draft: &Draft<'_>, services: &[ServiceId]) -> Option<Notice> {
         let mut tasks = services.iter().flat_map(|service| draft.tasks_of(service));
         tasks.find_map(|task| {
             let (service, lost) = (moving_service(draft, task)?, task.node_id.as_ref()?);
             let entry = self.stranded.entry(lost.clone());
             let stranded = entry.or_insert_with(|| stranded_without(draft, lost, self.targets.clone()));
             stranded.contains(&service.id).then(|| {
-                format!(
-                    "without {}, no board has the free memory for {}",
+                notice![
+                    "without ",
                     draft.node_name(lost),
-                    service.spec.name
-                )
+                    ", no board has the free memory for ",
+                    Notice::member(&service.spec.name)
+                ]
             })
         })
     }

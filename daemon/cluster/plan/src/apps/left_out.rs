@@ -5,36 +5,36 @@ use super::{anonymous, scope};
 use crate::draft::Draft;
 use crate::new_task;
 use management::App;
-use model::{Contents, Mount, Service, Task};
+use model::{Contents, Mount, Notice, Service, Task, notice};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A mount that is not among an app's saved data.
 pub(crate) struct LeftOut {
     /// Such as `the folder /srv/photos`.
-    pub phrase: String,
+    pub phrase: Notice,
     /// False if every new task may start without these files, as with a cache.
     pub is_needed: bool,
 }
 
 impl LeftOut {
-    fn needed(phrase: String) -> Self {
+    fn needed(phrase: impl Into<Notice>) -> Self {
         Self {
-            phrase,
+            phrase: phrase.into(),
             is_needed: true,
         }
     }
 
-    fn dispensable(phrase: String) -> Self {
+    fn dispensable(phrase: impl Into<Notice>) -> Self {
         Self {
-            phrase,
+            phrase: phrase.into(),
             is_needed: false,
         }
     }
 }
 
 /// The phrases for all members, sorted.
-pub(super) fn phrases(draft: &Draft<'_>, app: &App, members: &[Arc<Service>], data: &AppData) -> Vec<String> {
+pub(super) fn phrases(draft: &Draft<'_>, app: &App, members: &[Arc<Service>], data: &AppData) -> Vec<Notice> {
     let all = members
         .iter()
         .flat_map(|member| of_member(draft, app, member, data));
@@ -44,7 +44,7 @@ pub(super) fn phrases(draft: &Draft<'_>, app: &App, members: &[Arc<Service>], da
 
 /// The phrases for the files that an app writes and no backup has, sorted. Caches and the volumes of each board are saved, though a restore
 /// of the app leaves them alone.
-pub(crate) fn unsaved(draft: &Draft<'_>, members: &[Arc<Service>], data: &AppData) -> Vec<String> {
+pub(crate) fn unsaved(draft: &Draft<'_>, members: &[Arc<Service>], data: &AppData) -> Vec<Notice> {
     let mut all = BTreeSet::from_iter(excluded(draft, members, data));
     for member in members {
         let sample = new_task::sample(draft, member);
@@ -56,7 +56,7 @@ pub(crate) fn unsaved(draft: &Draft<'_>, members: &[Arc<Service>], data: &AppDat
 }
 
 /// The phrases for the excluded paths of saved volumes and folders.
-fn excluded(draft: &Draft<'_>, members: &[Arc<Service>], data: &AppData) -> Vec<String> {
+fn excluded(draft: &Draft<'_>, members: &[Arc<Service>], data: &AppData) -> Vec<Notice> {
     let wanted = members.iter().flat_map(|member| scope::choice(member).excluded);
     let applied = wanted.filter(|(name, pattern)| {
         data.local
@@ -68,8 +68,8 @@ fn excluded(draft: &Draft<'_>, members: &[Arc<Service>], data: &AppData) -> Vec<
     });
     applied
         .map(|(name, pattern)| match pattern.as_str() {
-            "*" => format!("all files in {name} (excluded)"),
-            _ => format!("{pattern} in {name} (excluded)"),
+            "*" => notice!["all files in ", Notice::volume(&name), " (excluded)"],
+            _ => notice![&pattern, " in ", Notice::volume(&name), " (excluded)"],
         })
         .collect()
 }
@@ -85,9 +85,8 @@ pub(crate) fn of_member(draft: &Draft<'_>, app: &App, member: &Service, data: &A
     }
     if !anonymous::are_data(draft, member) {
         let phrase = |target| {
-            LeftOut::dispensable(format!(
-                "the anonymous volumes at {target} of the tasks of {name}"
-            ))
+            let tasks = Notice::member(name).with_noun("the tasks of");
+            LeftOut::dispensable(notice![format!("the anonymous volumes at {target} of "), tasks])
         };
         all.extend(anonymous::targets(app, member).into_iter().map(phrase));
     }
@@ -137,17 +136,18 @@ fn of_mount(
     let copy = own
         .and_then(|local| local.copy.as_ref())
         .or_else(|| draft.local_volume(title)?.copies.first());
+    let volume = Notice::volume(title).with_noun("the volume");
     match copy
         .map(|copy| copy.contents)
         .or(options.map(Contents::of_options))
     {
         Some(Contents::Device) if own.is_some() && scope::included(draft).contains(title) => None,
-        Some(Contents::Device) => Some(LeftOut::needed(format!("the volume {title} (on a device)"))),
-        Some(Contents::Remote) => Some(LeftOut::needed(format!("the volume {title} (on a server)"))),
+        Some(Contents::Device) => Some(LeftOut::needed(volume.and(" (on a device)"))),
+        Some(Contents::Remote) => Some(LeftOut::needed(volume.and(" (on a server)"))),
         _ if own.is_some() || mount.is_anonymous() => None,
-        _ if member.spec.is_global() || tracked.is_none() => Some(LeftOut::dispensable(format!(
-            "the volume {title} (one for each board or task)"
-        ))),
-        _ => Some(LeftOut::dispensable(format!("the cache {title}"))),
+        _ if member.spec.is_global() || tracked.is_none() => {
+            Some(LeftOut::dispensable(volume.and(" (one for each board or task)")))
+        }
+        _ => Some(LeftOut::dispensable(notice!["the cache ", Notice::volume(title)])),
     }
 }

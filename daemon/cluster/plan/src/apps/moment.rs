@@ -53,7 +53,10 @@ pub(crate) fn last(draft: &Draft<'_>, app: &str, place: BackupPlace) -> Moment {
     volumes.sort_by(|a, b| a.name.cmp(&b.name));
     Moment {
         volumes,
-        left_out: left_out::phrases(draft, &object, &members, &data),
+        left_out: left_out::phrases(draft, &object, &members, &data)
+            .into_iter()
+            .map(|phrase| phrase.text)
+            .collect(),
     }
 }
 

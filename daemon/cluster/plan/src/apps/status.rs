@@ -7,7 +7,7 @@ use crate::draft::{Draft, takes_tasks};
 use crate::scheduler::board_to_continue;
 use crate::{BackupAge, Reports, board_constraints};
 use management::{AppStatus, AppVersion, AppVolume};
-use model::{BackupPlace, HeldSnapshot, Node, NodeRole, Service, TaskState, Timestamp, first_names};
+use model::{BackupPlace, HeldSnapshot, Node, NodeRole, Notice, Service, TaskState, Timestamp, notice};
 use rand::Rng;
 use state::View;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,7 +44,8 @@ pub fn app_statuses(
         })
         .map(|mut status| {
             if status.risks.is_empty() {
-                status.risks.extend(failovers.risk(&draft, &status.services));
+                let risk = failovers.risk(&draft, &status.services);
+                status.risks = status.record(risk);
             }
             status.continue_on = continue_on(&draft, &status);
             status
@@ -80,13 +81,13 @@ fn with_backup_warnings(
             .as_ref()
             .is_some_and(|backup| age.is_old(backup.time))
         {
-            old_backups.push(title.clone());
+            old_backups.push(title.text.clone());
         }
         if held
             .iter()
             .any(|(_, one)| one.lost.is_some() && one.backup.volume == volume.name)
         {
-            shrunk_volumes.push(title);
+            shrunk_volumes.push(title.text);
         }
     }
     AppStatus {
@@ -118,10 +119,8 @@ pub(crate) fn status(
             .filter_map(|service| risk_of_placement(draft, service, &data)),
     );
     if !containers.is_empty() {
-        risks.push(format!(
-            "standalone containers stay on their board ({})",
-            first_names(&containers)
-        ));
+        let names = Notice::first(containers.iter().map(|name| Notice::member(name)));
+        risks.push(notice!["standalone containers stay on their board (", names, ")"]);
     }
     let tasks = services.iter().flat_map(|service| draft.tasks_of(&service.id));
     let managers = draft
@@ -131,10 +130,12 @@ pub(crate) fn status(
     app.git = app.public_git();
     app.unfinished_restore
         .take_if(|restore| draft.operations().any(|one| one.completes(restore)));
+
+    let mut phrases = AppStatus::default();
     AppStatus {
         anonymous_volumes: super::anonymous::statuses(draft, &app, members),
-        left_out: super::left_out::phrases(draft, &app, members, &data),
-        unsaved: super::left_out::unsaved(draft, members, &data),
+        left_out: phrases.record(super::left_out::phrases(draft, &app, members, &data)),
+        unsaved: phrases.record(super::left_out::unsaved(draft, members, &data)),
         app,
         update: crate::operations::update_of_app(draft, name),
         services: services.iter().map(|service| service.id.clone()).collect(),
@@ -156,7 +157,8 @@ pub(crate) fn status(
                 (!others.is_empty()).then_some((volume, others))
             })
             .collect(),
-        risks,
+        risks: phrases.record(risks),
+        mentions: phrases.mentions,
         lacks_managers: managers.filter(|node| !is_gone(draft, &node.id)).count() < SAFE_MANAGERS,
         lost_boards: lost_boards(draft, members, &data),
         continue_on: None,
@@ -193,7 +195,7 @@ fn volumes(draft: &Draft<'_>, data: &AppData) -> Vec<AppVolume> {
     all
 }
 
-fn risks_of_data(draft: &Draft<'_>, data: &AppData) -> Vec<String> {
+fn risks_of_data(draft: &Draft<'_>, data: &AppData) -> Vec<Notice> {
     let mut by_board: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for local in &data.local {
         let board = local.copy.as_ref().map_or("one board", |copy| &copy.board);
@@ -201,7 +203,7 @@ fn risks_of_data(draft: &Draft<'_>, data: &AppData) -> Vec<String> {
     }
     let local = by_board
         .iter()
-        .map(|(board, names)| format!("only {board} has {}", first_names(names)));
+        .map(|(board, names)| notice![format!("only {board} has "), Notice::volumes(names)]);
     let degraded = data.replicated.iter().filter(|volume| {
         complete_copies(volume)
             .filter(|node| !is_gone(draft, node))
@@ -209,7 +211,7 @@ fn risks_of_data(draft: &Draft<'_>, data: &AppData) -> Vec<String> {
             < 2
     });
     local
-        .chain(degraded.map(|volume| format!("volume {} has no complete second copy", volume.spec.name)))
+        .chain(degraded.map(|volume| Notice::data(&volume.spec.name).and(" has no complete second copy")))
         .collect()
 }
 
@@ -225,12 +227,12 @@ fn is_usable(draft: &Draft<'_>, service: &Service, data: &AppData, node: &Node) 
 }
 
 /// A service needs a second usable board.
-fn risk_of_placement(draft: &Draft<'_>, service: &Service, data: &AppData) -> Option<String> {
+fn risk_of_placement(draft: &Draft<'_>, service: &Service, data: &AppData) -> Option<Notice> {
     let mut boards = draft.nodes().filter(|node| is_usable(draft, service, data, node));
-    let name = &service.spec.name;
+    let name = Notice::member(&service.spec.name);
     match (boards.next(), boards.next()) {
-        (None, _) => Some(format!("no board can run {name}")),
-        (Some(only), None) => Some(format!("only {} can run {name}", only.description.hostname)),
+        (None, _) => Some(notice!["no board can run ", name]),
+        (Some(only), None) => Some(notice!["only ", &only.description.hostname, " can run ", name]),
         _ => None,
     }
 }

@@ -5,7 +5,7 @@ use crate::constraint_enforcer::can_hold;
 use crate::draft::Draft;
 use crate::operations::automatic::{self, Obstacle};
 use crate::{Reports, board_constraints, scheduler};
-use model::{Contents, Node, NodeState, Service, Task, TaskState, Timestamp, UPDATING};
+use model::{Contents, Node, NodeState, Notice, Service, Task, TaskState, Timestamp, UPDATING, notice};
 use rand::Rng;
 use state::View;
 use std::fmt;
@@ -22,7 +22,7 @@ pub struct DataWait {
     /// The time since which the task waits.
     pub since: Timestamp,
     /// What the task waits for.
-    pub message: String,
+    pub message: Notice,
     /// What a user can do; none if the wait ends by itself.
     pub advice: Option<String>,
 }
@@ -31,7 +31,7 @@ impl fmt::Display for DataWait {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.advice {
             Some(advice) => write!(out, "{}. {advice}", self.message),
-            None => out.write_str(&self.message),
+            None => out.write_str(&self.message.text),
         }
     }
 }
@@ -77,29 +77,33 @@ pub(crate) fn wait(draft: &Draft<'_>, task: &Task, binding: &Binding) -> Option<
     })
 }
 
-type Words = (String, Option<String>);
+type Words = (Notice, Option<String>);
 
 fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
-    let (title, name, board) = (anchor.volume.title(), &anchor.volume.name, &anchor.board);
+    let (title, name, board) = (
+        Notice::data(&anchor.volume.name),
+        &anchor.volume.name,
+        &anchor.board,
+    );
     let node = draft.node(&anchor.node);
     if node.is_some_and(|node| node.spec.labels.contains_key(UPDATING)) {
-        return (format!("{title} is on {board}, which is being updated"), None);
+        return (title.and(format!(" is on {board}, which is being updated")), None);
     }
     let (message, first) = match (node, anchor.contents, &anchor.missing_disk) {
         (_, _, Some(disk)) => (
-            format!("{title} is on {disk}, which {board} no longer has"),
+            title.and(format!(" is on {disk}, which {board} no longer has")),
             "Plug the disk into any board (bramble disk ls). If it is lost: ".to_owned(),
         ),
         (None, ..) => (
-            format!("{title} was on {board}, which was removed from the cluster"),
+            title.and(format!(" was on {board}, which was removed from the cluster")),
             String::new(),
         ),
         (_, Contents::Missing, _) => (
-            format!("{title} was on {board}, which now has another card"),
+            title.and(format!(" was on {board}, which now has another card")),
             String::new(),
         ),
         _ => (
-            format!("{title} is on {board}, which is down"),
+            title.and(format!(" is on {board}, which is down")),
             format!("Switch {board} on. If it is lost: "),
         ),
     };
@@ -135,13 +139,14 @@ fn split(one: &Anchor, other: &Anchor) -> Words {
     } else {
         (one, other)
     };
-    let message = format!(
-        "{} is on {} and {} is on {}, but a task needs both on the same board",
-        other.volume.title(),
-        other.board,
-        one.volume.title(),
-        one.board
-    );
+    let message = notice![
+        Notice::data(&other.volume.name),
+        format!(" is on {} and ", other.board),
+        Notice::data(&one.volume.name),
+        format!(" is on {}, but ", one.board),
+        Notice::term("a task", "a program"),
+        " needs both on the same board"
+    ];
     let (name, board) = (&other.volume.name, &one.board);
     let advice = match other.volume.is_folder() {
         true => format!("Copy the folder to {board}, then: bramble volume use {name} {board}"),
@@ -152,23 +157,28 @@ fn split(one: &Anchor, other: &Anchor) -> Words {
 
 /// The message for a task whose data is on a board that is drained or excluded by its constraints.
 fn displaced(draft: &Draft<'_>, task: &Task, binding: &Binding, anchor: &Anchor) -> Option<Words> {
-    let (title, board) = (anchor.volume.title(), &anchor.board);
+    let (title, board) = (Notice::data(&anchor.volume.name), &anchor.board);
     let cause = automatic::displacement(draft, task, &anchor.node)?;
-    let stays = |why: String| format!("{title} is on {board}, which {cause}, and can't move: {why}");
+
     let back = cause.remedy(board);
     Some(match automatic::plan_move(draft, task, binding) {
-        Ok(_) => (format!("{title} is about to move from {board}"), None),
+        Ok(_) => (title.and(format!(" is about to move from {board}")), None),
         Err(Obstacle::Busy(operation)) => (
-            format!("{title} is on {board}: waiting for the operation \"{operation}\""),
+            title.and(format!(
+                " is on {board}: waiting for the operation \"{operation}\""
+            )),
             None,
         ),
-        Err(Obstacle::Updating) => (format!("{title} is on {board}, which is being updated"), None),
+        Err(Obstacle::Updating) => (title.and(format!(" is on {board}, which is being updated")), None),
         Err(Obstacle::Folder(path)) => (
-            format!("folder {path} is on {board}, which {cause}"),
+            format!("folder {path} is on {board}, which {cause}").into(),
             Some(format!(
                 "{back}, or copy the folder to another board and run: bramble volume use {path} BOARD"
             )),
         ),
-        Err(Obstacle::Other(why)) => (stays(why), Some(format!("{back}, or fix what blocks the move"))),
+        Err(Obstacle::Other(why)) => (
+            title.and(format!(" is on {board}, which {cause}, and can't move: {why}")),
+            Some(format!("{back}, or fix what blocks the move")),
+        ),
     })
 }

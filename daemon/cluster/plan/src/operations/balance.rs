@@ -5,14 +5,14 @@ use crate::draft::Draft;
 use crate::draft::time::wait;
 use jiff::SignedDuration;
 use management::{Balance, MoveApp, Operation, OperationParts, OperationSpec};
-use model::{NodeId, first_names};
+use model::{NodeId, Notice, notice};
 
 fn parts(spec: &Balance) -> Vec<OperationSpec> {
     spec.moves.iter().cloned().map(OperationSpec::MoveApp).collect()
 }
 
 /// Returns the title.
-pub(super) fn check(draft: &Draft<'_>, spec: &Balance) -> Result<String, String> {
+pub(super) fn check(draft: &Draft<'_>, spec: &Balance) -> Result<Notice, String> {
     check_release(draft)?;
     if !(1..=Balance::MAX_MOVES).contains(&spec.moves.len()) {
         return Err(format!("specify 1 to {} moves", Balance::MAX_MOVES));
@@ -20,8 +20,8 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Balance) -> Result<String, String>
     for part in parts(spec) {
         check_spec(draft, &part)?;
     }
-    let names: Vec<String> = spec.moves.iter().map(|one| one.app.clone()).collect();
-    Ok(format!("balance the boards by moving {}", first_names(&names)))
+    let apps = spec.moves.iter().map(|one| Notice::app(&one.app));
+    Ok(notice!["balance the boards by moving ", Notice::first(apps)])
 }
 
 pub(super) fn next(

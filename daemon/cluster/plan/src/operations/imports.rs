@@ -4,14 +4,18 @@
 use super::{Failure, Next, Outcome, check_managers, present};
 use crate::draft::Draft;
 use management::{Action, Import, Operation, Phase, Step};
+use model::{Notice, notice};
 use state::Format;
 
-pub(super) fn check(draft: &Draft<'_>, spec: &Import) -> Result<String, String> {
+pub(super) fn check(draft: &Draft<'_>, spec: &Import) -> Result<Notice, String> {
     check_managers(draft, Format::Apps)?;
     model::check_volume_name(&spec.volume)?;
     let node = present(draft, &spec.node)?;
     let board = &node.description.hostname;
-    Ok(format!("copy files from a disk of {board} into {}", spec.volume))
+    Ok(notice![
+        format!("copy files from a disk of {board} into "),
+        Notice::volume(&spec.volume)
+    ])
 }
 
 pub(super) fn next(operation: &Operation, spec: Import, outcome: Option<Outcome>) -> Result<Next, Failure> {

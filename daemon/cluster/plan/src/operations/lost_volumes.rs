@@ -19,7 +19,7 @@ use management::{
     Action, BackupStep, FailureKind, Operation, OperationParts, OperationSpec, OperationState, Phase,
     Restore, RestoreLost, Step,
 };
-use model::{NodeId, ReplicatedVolume, ReplicatedVolumeSpec, first_names, restoring_name};
+use model::{NodeId, Notice, ReplicatedVolume, ReplicatedVolumeSpec, notice, restoring_name};
 use state::Format;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -83,7 +83,7 @@ fn board(draft: &Draft<'_>, spec: &RestoreLost, lost: &ReplicatedVolume) -> Resu
 }
 
 /// Returns the title.
-pub(super) fn check(draft: &Draft<'_>, spec: &RestoreLost) -> Result<String, String> {
+pub(super) fn check(draft: &Draft<'_>, spec: &RestoreLost) -> Result<Notice, String> {
     let names: Vec<String> = spec.all().map(|one| one.volume.clone()).collect();
     let has_duplicate = BTreeSet::from_iter(&names).len() < names.len();
     if has_duplicate || spec.others.iter().any(|other| !other.others.is_empty()) {
@@ -103,7 +103,8 @@ pub(super) fn check(draft: &Draft<'_>, spec: &RestoreLost) -> Result<String, Str
     } else {
         "volumes"
     };
-    Ok(format!("restore the replicated {noun} {}", first_names(&names)))
+    let volumes = Notice::volumes(&names).with_noun(&format!("the replicated {noun}"));
+    Ok(notice!["restore ", volumes])
 }
 
 pub(super) fn next(

@@ -50,7 +50,7 @@ use crate::{Reason, Reports};
 use claims::Conflict;
 use failure::Failure;
 use management::{Operation, OperationSpec, OperationStatus, Phase, Step, StepOutput};
-use model::{Node, NodeId, NodeState, OperationId, Timestamp};
+use model::{Node, NodeId, NodeState, Notice, OperationId, Timestamp};
 use rand::Rng;
 use state::{Format, View};
 use std::sync::Arc;
@@ -148,7 +148,7 @@ pub fn check_operation(
     spec: &OperationSpec,
     now: Timestamp,
     rng: &mut impl Rng,
-) -> Result<String, String> {
+) -> Result<Notice, String> {
     check_spec(&Draft::new(view, reports, now, rng), spec)
 }
 
@@ -168,7 +168,12 @@ pub fn equal_operation(
     backups::equal_queued(&draft, spec)
 }
 
-fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String> {
+/// True while an update of the app has not ended.
+pub fn is_updating(view: &View, reports: &Reports, app: &str, now: Timestamp, rng: &mut impl Rng) -> bool {
+    update_of_app(&Draft::new(view, reports, now, rng), app).is_some()
+}
+
+fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<Notice, String> {
     check_managers(draft, Format::Operations)?;
     claims::check(draft, None, &claims::locks_of_spec(draft, spec)).map_err(Conflict::refusal)?;
     match spec {
@@ -180,7 +185,7 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String>
         OperationSpec::Replicate(spec) => replicate::check(draft, spec),
         OperationSpec::Backup(spec) => backups::check(draft, spec),
         OperationSpec::CheckBackups => {
-            backups::check_set_up(draft, model::BackupPlace::First).map(|()| "backup check".to_owned())
+            backups::check_set_up(draft, model::BackupPlace::First).map(|()| "backup check".into())
         }
         OperationSpec::Rehearse(spec) => rehearsals::check(draft, spec),
         OperationSpec::RestoreLost(spec) => lost_volumes::check(draft, spec),
@@ -282,10 +287,12 @@ fn news(old: &OperationStatus, new: &OperationStatus) -> Option<String> {
 }
 
 /// Starts an operation that no user asked for. `message` says why.
-fn begin_automatic(draft: &mut Draft<'_>, spec: OperationSpec, title: String, message: &str) {
+fn begin_automatic(draft: &mut Draft<'_>, spec: OperationSpec, title: Notice, message: &str) {
     let mut operation = Operation::new(draft.new_operation_id(), spec, title.clone(), draft.now);
     operation.is_automatic = true;
     draft.set_operation(operation);
-    let message = message.to_owned();
-    draft.add_reason(Reason::Operation { title, message });
+    draft.add_reason(Reason::Operation {
+        title: title.text,
+        message: message.to_owned(),
+    });
 }

@@ -14,15 +14,16 @@ use crate::draft::Draft;
 use crate::local_volumes::{self, Sharing};
 use crate::scheduler;
 use management::{Action, Move, Operation, OperationSpec, Phase, Step, Transfer};
-use model::{Contents, Node, NodeId, ServiceId, Task, TaskState};
+use model::{Contents, Node, NodeId, Notice, ServiceId, Task, TaskState, notice};
 
-pub(super) fn title(draft: &Draft<'_>, spec: &Move) -> String {
+pub(super) fn title(draft: &Draft<'_>, spec: &Move) -> Notice {
     let (from, to) = (draft.node_name(&spec.from), draft.node_name(&spec.to));
-    let volumes = spec.volumes.join(", ");
-    match &spec.disk {
-        Some(disk) if spec.is_within_board() => format!("move {volumes} to {disk} of {to}"),
-        _ => format!("move {volumes} from {from} to {to}"),
-    }
+    let way = match &spec.disk {
+        Some(disk) if spec.is_within_board() => format!(" to {disk} of {to}"),
+        _ => format!(" from {from} to {to}"),
+    };
+    let volumes = spec.volumes.iter().map(|name| Notice::volume(name));
+    notice!["move ", Notice::join(volumes, ", "), way]
 }
 
 /// Checks that a board has the data disk that a move names.

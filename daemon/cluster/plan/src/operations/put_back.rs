@@ -3,12 +3,13 @@
 use super::{Failure, Next, Outcome, backups, check_release, present};
 use crate::draft::Draft;
 use management::{Action, BackupStep, FailureKind, Operation, Phase, PutBack, Step};
+use model::{Notice, notice};
 
 /// The longest path, in bytes.
 const MAX_PATH: usize = 4096;
 
 /// Returns the title.
-pub(super) fn check(draft: &Draft<'_>, spec: &PutBack) -> Result<String, String> {
+pub(super) fn check(draft: &Draft<'_>, spec: &PutBack) -> Result<Notice, String> {
     check_release(draft)?;
     backups::check_set_up(draft, spec.place)?;
     backups::check_snapshot_id(&spec.snapshot)?;
@@ -33,7 +34,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &PutBack) -> Result<String, String>
             "{name} is a replicated volume and is not open on {board}"
         ));
     }
-    Ok(format!("put back {name}:{}", spec.to))
+    Ok(notice!["put back ", Notice::volume(name), ":", &spec.to])
 }
 
 pub(super) fn next(

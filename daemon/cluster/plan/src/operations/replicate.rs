@@ -13,7 +13,8 @@ use crate::volumes;
 use jiff::SignedDuration;
 use management::{Action, Operation, OperationSpec, Phase, Replicate, Step, Transfer};
 use model::{
-    CopyState, Labels, NodeId, ReplicatedVolume, ReplicatedVolumeSpec, VolumeCopy, VolumeId, replicating_name,
+    CopyState, Labels, NodeId, Notice, ReplicatedVolume, ReplicatedVolumeSpec, VolumeCopy, VolumeId, notice,
+    replicating_name,
 };
 use std::sync::Arc;
 
@@ -41,7 +42,7 @@ fn volume_spec(
     spec::replicated_volume(name, labels, options.into())
 }
 
-pub(super) fn check(draft: &Draft<'_>, spec: &Replicate) -> Result<String, String> {
+pub(super) fn check(draft: &Draft<'_>, spec: &Replicate) -> Result<Notice, String> {
     let (node, name) = (present(draft, &spec.node)?, &spec.volume);
     let board = &node.description.hostname;
     volume_spec(name, spec, 0, Labels::new())?;
@@ -76,7 +77,11 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Replicate) -> Result<String, Strin
             followers::title(task)
         ));
     }
-    Ok(format!("replicate {name} on {board}"))
+    Ok(notice![
+        "replicate ",
+        Notice::volume(name),
+        format!(" on {board}")
+    ])
 }
 
 /// The board that is to have the volume open, if it is the operation's new one.

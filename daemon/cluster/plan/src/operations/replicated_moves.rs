@@ -10,10 +10,10 @@ use crate::draft::Draft;
 use crate::local_volumes::Binding;
 use crate::volumes;
 use management::{Action, MoveReplicated, Operation, OperationSpec, Phase, Step};
-use model::{CARD, ReplicatedVolume};
+use model::{CARD, Notice, ReplicatedVolume, notice};
 use std::sync::Arc;
 
-pub(super) fn check(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<String, String> {
+pub(super) fn check(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<Notice, String> {
     let board = &present(draft, &spec.to)?.description.hostname;
     let all = spec.volumes.join(" ");
     for task in followers::users(draft, &spec.volumes) {
@@ -51,7 +51,8 @@ pub(super) fn check(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<String, 
         }
         None => board.clone(),
     };
-    Ok(format!("move {} to {place}", spec.volumes.join(", ")))
+    let volumes = spec.volumes.iter().map(|name| Notice::volume(name));
+    Ok(notice!["move ", Notice::join(volumes, ", "), " to ", place])
 }
 
 fn all_volumes(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<Vec<Arc<ReplicatedVolume>>, String> {

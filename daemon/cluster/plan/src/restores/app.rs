@@ -6,7 +6,9 @@ use management::{
     AppStatus, BackupListing, OperationSpec, RestoreApp, RestoreNotice, RestoreNoticeKind, RestorePlan,
 };
 use model::errdefs::Error;
-use model::{AppSnapshot, BackupPlace, LocalMount, MountPoint, NodeState, Snapshot, SnapshotTag};
+use model::{
+    AppSnapshot, BackupPlace, LocalMount, MountPoint, NodeState, Notice, Snapshot, SnapshotTag, notice,
+};
 
 /// Takes all volumes of an app back to one moment: that of the wish's snapshot, or else that of the app's
 /// unfinished restore, or else the last complete moment.
@@ -138,7 +140,11 @@ fn assign(
             Some(assigned) => assigned.node = board.map(|node| node.id.clone()).unwrap_or_default(),
             None if name.starts_with('/') && volume.last_backup.is_none() => {}
             None => {
-                let text = format!("The backup does not have {name}, which stays as it is.");
+                let text = notice![
+                    "The backup does not have ",
+                    Notice::volume(name),
+                    ", which stays as it is."
+                ];
                 notices.push(RestoreNotice::about(name, RestoreNoticeKind::NotRestored, text));
             }
         }
@@ -259,10 +265,10 @@ fn homeless_notice(snapshot: &Snapshot) -> RestoreNotice {
 
 fn unmounted_notice(snapshot: &Snapshot) -> RestoreNotice {
     let name = snapshot.subject();
-    let text = format!(
-        "{name} is not among the app's data now, and stays as it is. To take it back too: bramble restore \
+    let text = Notice::volume(name).and(format!(
+        " is not among the app's data now, and stays as it is. To take it back too: bramble restore \
          --volume {name} --snapshot {} --replace",
         snapshot.short_id()
-    );
+    ));
     RestoreNotice::about(name, RestoreNoticeKind::NotRestored, text)
 }

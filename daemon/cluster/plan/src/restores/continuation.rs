@@ -9,7 +9,7 @@ use management::{
     RestoreNoticeKind, RestorePlan,
 };
 use model::errdefs::Error;
-use model::{AppSnapshot, BackupPlace, Snapshot};
+use model::{AppSnapshot, BackupPlace, Notice, Snapshot, notice};
 use std::sync::Arc;
 
 pub(super) fn plan(chooser: &Chooser<'_>, wish: &ContinueWish) -> Result<RestorePlan, Unplanned> {
@@ -77,10 +77,11 @@ fn check_snapshots(
 
     let substitutes = substitutes(chooser, spec, &records, &all);
     if !substitutes.is_empty() {
-        let text = format!(
-            "The last backup of {} is damaged or missing, so an earlier backup stands in.",
-            spec.app
-        );
+        let text = notice![
+            "The last backup of ",
+            Notice::app(&spec.app),
+            " is damaged or missing, so an earlier backup stands in."
+        ];
         plan.notices
             .push(RestoreNotice::new(RestoreNoticeKind::Defect, text));
     }
@@ -94,8 +95,11 @@ fn check_snapshots(
         }
 
         if !substitutes.is_empty() {
-            let text =
-                format!("That backup lacks {volume}, which comes from its last backup, and may not match.");
+            let text = notice![
+                "That backup lacks ",
+                Notice::volume(volume),
+                ", which comes from its last backup, and may not match."
+            ];
             plan.notices
                 .push(RestoreNotice::about(volume, RestoreNoticeKind::Mismatch, text));
             plan.is_partial = true;
@@ -103,7 +107,11 @@ fn check_snapshots(
         if let Some(recorded) = all.iter().find(|one| one.id == *snapshot) {
             plan.snapshots.push(recorded.clone());
         } else {
-            let text = format!("The last backup of {volume} is missing: see bramble backup ls.");
+            let text = notice![
+                "The last backup of ",
+                Notice::volume(volume),
+                " is missing: see bramble backup ls."
+            ];
             plan.notices
                 .push(RestoreNotice::about(volume, RestoreNoticeKind::Defect, text));
         }

@@ -9,8 +9,8 @@ use management::{
 };
 use model::errdefs::Error;
 use model::{
-    AppSnapshot, NodeId, NodeState, ReplicatedVolume, Snapshot, SnapshotTag, connected_groups, first_names,
-    is_being_filled,
+    AppSnapshot, NodeId, NodeState, Notice, ReplicatedVolume, Snapshot, SnapshotTag, connected_groups,
+    first_names, is_being_filled, notice,
 };
 use std::collections::BTreeSet;
 
@@ -283,7 +283,7 @@ fn add(chooser: &Chooser<'_>, plan: &mut RestorePlan, group: &Group<'_>, found: 
 }
 
 fn waiting_notice(name: &str, reason: &str) -> RestoreNotice {
-    let text = format!("{name} keeps waiting for its boards: {reason}");
+    let text = notice![Notice::volume(name), " keeps waiting for its boards: ", reason];
     RestoreNotice::about(name, RestoreNoticeKind::NotRestored, text)
 }
 
@@ -292,21 +292,22 @@ fn mismatch_notices(group: &Group<'_>, is_one_moment: bool) -> Vec<RestoreNotice
     let names = group.names();
     let mut sentences = Vec::new();
     if !is_one_moment {
-        sentences.push(format!(
-            "No complete backup has {} at one moment. Each comes from its own last backup, and they may not \
-             match.",
-            first_names(&names)
-        ));
+        sentences.push(notice![
+            "No complete backup has ",
+            Notice::volumes(&names),
+            " at one moment. Each comes from its own last backup, and they may not match."
+        ]);
     }
 
     let volumes = group.apps.iter().flat_map(|app| &app.volumes);
     let others = volumes.filter(|volume| !volume.is_left_out && !names.contains(&volume.name));
     let others: BTreeSet<String> = others.map(|volume| volume.name.clone()).collect();
     if !others.is_empty() {
-        sentences.push(format!(
-            "The data in {} is not restored, and may not match.",
-            first_names(&Vec::from_iter(others))
-        ));
+        sentences.push(notice![
+            "The data in ",
+            Notice::volumes(&Vec::from_iter(others)),
+            " is not restored, and may not match."
+        ]);
     }
 
     let notice = |text| RestoreNotice::new(RestoreNoticeKind::Mismatch, text);

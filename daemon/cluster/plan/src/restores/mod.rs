@@ -28,7 +28,7 @@ pub use input::{ContainerMounts, Findings, Inquiry, ReportedVolume, RestoreInput
 
 use management::{AppStatus, RestoreNotice, RestoreNoticeKind, RestorePlan, RestoreSubject, RestoreWish};
 use model::errdefs::Error;
-use model::{Node, NodeId, NodeState, Snapshot, Timestamp};
+use model::{Node, NodeId, NodeState, Notice, Snapshot, Timestamp, notice};
 
 /// The reason why there is no plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,11 +119,12 @@ impl<'a> Chooser<'a> {
 
 fn defect_notice(snapshot: &Snapshot) -> Option<RestoreNotice> {
     let name = snapshot.subject();
-    let text = format!(
-        "The backup of {name} from {} is {}. See bramble backup ls for other backups",
-        snapshot.time,
-        snapshot.defect()?
-    );
+    let text = notice![
+        "The backup of ",
+        Notice::volume(name),
+        format!(" from {} is {}", snapshot.time, snapshot.defect()?),
+        ". See bramble backup ls for other backups"
+    ];
     Some(RestoreNotice::about(name, RestoreNoticeKind::Defect, text))
 }
 

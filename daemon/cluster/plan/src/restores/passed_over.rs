@@ -3,7 +3,7 @@
 
 use super::to_the_second;
 use management::{RestoreNotice, RestoreNoticeKind};
-use model::{AppSnapshot, Snapshot};
+use model::{AppSnapshot, Notice, Snapshot, notice};
 use std::collections::BTreeMap;
 
 /// The newest snapshots of a volume that are kept.
@@ -56,12 +56,13 @@ pub(super) fn notices(passed_over: &[AppSnapshot]) -> Vec<RestoreNotice> {
 
 fn notice(newer: &AppSnapshot) -> RestoreNotice {
     let name = &newer.volume;
-    let text = format!(
-        "A newer backup of {name}, from {}, is passed over, as its moment is incomplete. To get its files: \
+    let rest = format!(
+        ", from {}, is passed over, as its moment is incomplete. To get its files: \
          bramble restore --volume {name} --snapshot {:.8} --as NAME",
         to_the_second(newer.time),
         newer.snapshot
     );
+    let text = notice!["A newer backup of ", Notice::volume(name), rest];
     RestoreNotice::about(name, RestoreNoticeKind::PassedOver, text)
 }
 

@@ -7,7 +7,9 @@ use management::{
     VolumeWish,
 };
 use model::errdefs::Error;
-use model::{AppSnapshot, LocalCopy, LocalVolume, Node, NodeState, ReplicatedVolume, Snapshot, first_names};
+use model::{
+    AppSnapshot, LocalCopy, LocalVolume, Node, NodeState, Notice, ReplicatedVolume, Snapshot, notice,
+};
 
 /// A volume's backup.
 struct Chosen<'a> {
@@ -93,11 +95,12 @@ fn mismatch_notice(app: &AppStatus, name: &str) -> Option<RestoreNotice> {
         return None;
     }
 
-    let text = format!(
-        "{} also has {}, which this restore leaves as it is, and which may not match.",
-        app.app.name,
-        first_names(&others)
-    );
+    let text = notice![
+        Notice::app(&app.app.name),
+        " also has ",
+        Notice::volumes(&others),
+        ", which this restore leaves as it is, and which may not match."
+    ];
     Some(RestoreNotice::about(name, RestoreNoticeKind::Mismatch, text))
 }
 

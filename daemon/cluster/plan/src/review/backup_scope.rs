@@ -3,7 +3,7 @@
 use super::{Proposal, Written};
 use crate::apps::scope::choice;
 use management::{Consequence, ConsequenceKind, Verdict};
-use model::AccessRole;
+use model::{AccessRole, Notice, notice};
 use spec::{BackupChoice, EXCLUDE_LABEL, INCLUDE_LABEL};
 use state::View;
 
@@ -49,7 +49,14 @@ pub(super) fn consequences(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Cons
     };
     let mut found = Vec::new();
     for name in old.included.difference(&after.included) {
-        found.push((name, format!("backups no longer save {name} ({INCLUDE_LABEL})")));
+        found.push((
+            name,
+            notice![
+                "backups no longer save ",
+                Notice::volume(name),
+                format!(" ({INCLUDE_LABEL})")
+            ],
+        ));
     }
     for (name, pattern) in new
         .excluded
@@ -58,13 +65,21 @@ pub(super) fn consequences(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Cons
     {
         found.push((
             name,
-            format!("backups leave out {pattern} in {name} from now on ({EXCLUDE_LABEL})"),
+            notice![
+                format!("backups leave out {pattern} in "),
+                Notice::volume(name),
+                format!(" from now on ({EXCLUDE_LABEL})")
+            ],
         ));
     }
     for name in new.included.difference(&before.included).filter(|_| !is_admin) {
         found.push((
             name,
-            format!("backups save {name}, and restores replace its files ({INCLUDE_LABEL})"),
+            notice![
+                "backups save ",
+                Notice::volume(name),
+                format!(", and restores replace its files ({INCLUDE_LABEL})")
+            ],
         ));
     }
     let (verdict, end) = match is_admin {
@@ -73,7 +88,7 @@ pub(super) fn consequences(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Cons
     };
     let added = new.included.difference(&old.included);
     let all = found.into_iter();
-    all.map(|(name, text)| one.consequence(ConsequenceKind::BackupScope, verdict, name, text + end))
+    all.map(|(name, text)| one.consequence(ConsequenceKind::BackupScope, verdict, name, text.and(end)))
         .chain(added.filter_map(|name| nesting(change, one, name)))
         .collect()
 }

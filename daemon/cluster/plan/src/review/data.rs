@@ -5,7 +5,7 @@ use super::{Places, Proposal, Way, Written, place_in_project};
 use crate::apps::anonymous::mounts;
 use management::ConsequenceKind::{AbandonedData, OtherData, SecondWriter};
 use management::{Consequence, Verdict};
-use model::{Mount, RestartName, Service, ServiceSpec, UpdateOrder, first_names};
+use model::{Mount, Notice, RestartName, Service, ServiceSpec, UpdateOrder, notice};
 use spec::SHARED_VOLUMES_LABEL;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -27,7 +27,7 @@ pub(super) fn consequences(change: &Proposal<'_>, written: &[Written<'_>]) -> Ve
                 unnamed.remove(&other.before);
                 all.push(Consequence {
                     lost_data: Some(other.before.clone()),
-                    ..one.consequence(OtherData, Verdict::Question, &other.target, other.to_string())
+                    ..one.consequence(OtherData, Verdict::Question, &other.target, other.notice())
                 });
             }
         }
@@ -81,20 +81,13 @@ fn abandoned(change: &Proposal<'_>, sources: BTreeSet<&String>) -> Vec<Consequen
     let unused = sources
         .union(&remains)
         .filter(|source| !mounted.contains(source.as_str()));
-    let consequence = |source: &String| Consequence {
-        kind: AbandonedData,
-        verdict: if sources.contains(source) {
+    let consequence = |source: &String| {
+        let verdict = if sources.contains(source) {
             Verdict::Question
         } else {
             Verdict::Caution
-        },
-        service: None,
-        subject: source.clone(),
-        lost_data: None,
-        text: format!(
-            "The app no longer uses the {}. Its files stay there",
-            spec::data_title(source)
-        ),
+        };
+        Consequence::new(AbandonedData, verdict, source, spec::abandoned_data(source))
     };
     unused.copied().map(consequence).collect()
 }
@@ -123,9 +116,10 @@ fn other_subpaths(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Consequence> 
     for ((target, volume), part) in mounts(one.new).filter_map(mounted_part) {
         let is_other = before.get(&(target, volume)).is_some_and(|old| *old != part);
         if is_other && (change.provenance().is_none() || !change.is_shared_folder(volume)) {
-            let text = format!(
-                "the program no longer finds its files at {target}: it gets another folder of the volume {volume}"
-            );
+            let text = notice![
+                format!("the program no longer finds its files at {target}: it gets another folder of "),
+                Notice::volume(volume).with_noun("the volume")
+            ];
             all.push(one.consequence(OtherData, Verdict::Question, target, text));
         }
     }
@@ -176,11 +170,14 @@ fn overlapping_tasks(one: &Written<'_>) -> Option<Consequence> {
     if data.is_empty() || one.old.is_some_and(is_as_before) {
         return None;
     }
-    let text = format!(
-        "with the order start-first, the old and the new task write to {} at once, so a database would lose or corrupt data; use stop-first \
-         for updates and rollbacks, or give the service the label {SHARED_VOLUMES_LABEL}=true",
-        first_names(&data)
-    );
+    let text = notice![
+        "with the order start-first, the old and the new ",
+        Notice::term("task", "program"),
+        " write to ",
+        Notice::volumes(&data),
+        " at once, so a database would lose or corrupt data; use stop-first for updates and rollbacks, ",
+        format!("or give the service the label {SHARED_VOLUMES_LABEL}=true"),
+    ];
     Some(one.consequence(SecondWriter, Verdict::Caution, "start-first", text))
 }
 
@@ -215,11 +212,15 @@ fn writers_of_other_apps(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Conseq
                 && data_of(other).contains(volume)
         });
         if let Some(other) = other {
-            let text = format!(
-                "the service {0} writes to the volume {volume} too, so a database would lose or corrupt data; mount the volume read-only, or \
-                 give {0} the label {SHARED_VOLUMES_LABEL}=true",
-                other.spec.name
-            );
+            let writer = Notice::member(&other.spec.name);
+            let text = notice![
+                writer.clone().with_noun("the service"),
+                " writes to ",
+                Notice::volume(volume).with_noun("the volume"),
+                " too, so a database would lose or corrupt data; mount the volume read-only, or give ",
+                writer,
+                format!(" the label {SHARED_VOLUMES_LABEL}=true"),
+            ];
             all.push(one.consequence(SecondWriter, Verdict::Caution, volume, text));
         }
     }

@@ -92,12 +92,8 @@ fn has_open_reach(service: &Service) -> bool {
 
 fn exposure(service: &Service, verdict: Verdict, subject: &str, text: String) -> Consequence {
     Consequence {
-        kind: ConsequenceKind::Exposure,
-        verdict,
         service: Some(service.spec.name.clone()),
-        subject: subject.to_owned(),
-        lost_data: None,
-        text,
+        ..Consequence::new(ConsequenceKind::Exposure, verdict, subject, text)
     }
 }
 

@@ -3,7 +3,7 @@
 use super::existing_data::data_of;
 use super::{Proposal, Review, Written};
 use management::{ConsequenceKind, Verdict};
-use model::{BackupPlace, Reference, Service, Timestamp, UpdateState, first_names};
+use model::{BackupPlace, Notice, Reference, Service, Timestamp, UpdateState, first_names, notice};
 use rand::Rng;
 use spec::{LabelOptions, UpdateBackup};
 use std::collections::BTreeSet;
@@ -34,20 +34,22 @@ pub(super) fn add<'a>(change: &Proposal<'a>, written: &[Written<'a>], review: &m
         let image = one.new.spec.image();
         let tag = image.split_once('@').map_or(image, |(tag, _)| tag);
         let risk = match novelty {
-            Novelty::Certain => format!(
-                "the new image {tag} may migrate the data in {}",
-                first_names(&data)
-            ),
-            Novelty::Possible => format!(
-                "the data in {} may be of another image than {tag}",
-                first_names(&data)
-            ),
+            Novelty::Certain => notice![
+                format!("the new image {tag} may migrate the data in "),
+                Notice::volumes(&data)
+            ],
+            Novelty::Possible => notice![
+                "the data in ",
+                Notice::volumes(&data),
+                " may be of another image than ",
+                tag
+            ],
         };
         let (verdict, text) = match obstacle(change, one, novelty) {
             None => (Verdict::Update, risk),
             Some(reason) => (
                 Verdict::Caution,
-                format!("{risk}, and no backup is made first: {reason}"),
+                risk.and(format!(", and no backup is made first: {reason}")),
             ),
         };
         review.is_update |= verdict == Verdict::Update;

@@ -29,7 +29,7 @@ pub use mark::{keeps_foreign_settings, mark, mark_stored};
 
 use crate::Reports;
 use management::{Consequence, ConsequenceKind, DeploymentRemark, Verdict};
-use model::{AccessRole, Service, Timestamp};
+use model::{AccessRole, Notice, Service, Timestamp};
 use rand::Rng;
 use spec::{DataPlaces, ReservedVolume};
 use state::{Transaction, View};
@@ -265,15 +265,11 @@ impl Written<'_> {
         kind: ConsequenceKind,
         verdict: Verdict,
         subject: &str,
-        text: String,
+        text: impl Into<Notice>,
     ) -> Consequence {
         Consequence {
-            kind,
-            verdict,
             service: Some(self.new.spec.name.clone()),
-            subject: subject.to_owned(),
-            lost_data: None,
-            text,
+            ..Consequence::new(kind, verdict, subject, text)
         }
     }
 }

@@ -5,7 +5,7 @@ use super::{Proposal, Written};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use management::ConsequenceKind::NewSecret;
 use management::{Consequence, Verdict};
-use model::{Secret, Service, first_names};
+use model::{Notice, Secret, Service, notice};
 use spec::template::secret_placeholder;
 use state::View;
 use std::borrow::Cow;
@@ -107,10 +107,11 @@ pub(super) fn consequences<'a>(change: &Proposal<'a>, one: &Written<'a>) -> Vec<
     let (earlier, mut changed) = (passwords(change.before, old), passwords(change.after, one.new));
     changed.retain(|name, new| earlier.get(name).is_some_and(|old| old.value != new.value));
     let consequence = |name: &str| {
-        let text = format!(
-            "{name} changes, but the data in {} may need the old value: a database keeps its password until you change it there too",
-            first_names(&data)
-        );
+        let text = notice![
+            format!("{name} changes, but the data in "),
+            Notice::volumes(&data),
+            " may need the old value: a database keeps its password until you change it there too"
+        ];
         one.consequence(NewSecret, Verdict::Caution, name, text)
     };
     changed.into_keys().map(consequence).collect()
@@ -144,11 +145,12 @@ fn on_remaining_data(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Consequenc
         Verdict::Caution
     };
     let consequence = |name: &str| {
-        let text = format!(
-            "{name} is a new secret, but the data in {} remains from an earlier installation, and may need the old value: give that value, or \
-             remove the data first (docker volume rm)",
-            first_names(&data)
-        );
+        let text = notice![
+            format!("{name} is a new secret, but the data in "),
+            Notice::volumes(&data),
+            " remains from an earlier installation, and may need the old value: give that value, ",
+            "or remove the data first (docker volume rm)"
+        ];
         one.consequence(NewSecret, verdict, name, text)
     };
     young.into_keys().map(consequence).collect()

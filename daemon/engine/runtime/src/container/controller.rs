@@ -120,6 +120,12 @@ impl Controller for Container {
         image.or_else(|| self.engine.volumes.progress(container))
     }
 
+    fn download(&self) -> Option<model::Download> {
+        let image = self.task.spec.container_spec.as_ref()?.image.as_deref()?;
+        let (current, total) = self.engine.images.pulled_bytes(image)?;
+        Some(model::Download { current, total })
+    }
+
     async fn start(&self) -> Result<(), Error> {
         match self.process().await? {
             // A crash interrupted the start: its leftovers are in the way.

@@ -180,6 +180,10 @@ impl Controller for StandaloneController {
         self.container().progress()
     }
 
+    fn download(&self) -> Option<model::Download> {
+        self.container().download()
+    }
+
     async fn start(&self) -> Result<(), Error> {
         let process = self.process();
         let mut asked = process.lock.requests();

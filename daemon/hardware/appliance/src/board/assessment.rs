@@ -3,7 +3,7 @@
 //! Each verdict has hysteresis, so that a reading near a threshold does not make the cluster flap.
 
 use crate::board::readings::Readings;
-use model::{Condition, ConditionKind, DiskFault};
+use model::{Condition, ConditionKind, DiskFault, Notice};
 use std::time::Duration;
 
 /// A hot board recovers this far below the threshold, in °C.
@@ -31,13 +31,14 @@ pub struct Assessment {
 impl Assessment {
     /// The conditions that the readings show, the worst first.
     pub fn conditions(&self) -> Vec<Condition> {
-        let read_only = self.read_only.then(|| Condition {
-            message: "its data partition is read-only (the card may be worn out)".to_owned(),
-            ..DiskFault::ReadOnly.condition()
+        let card = || Notice::term("its data partition", "its card");
+        let read_only = self.read_only.then(|| {
+            let message = card().and(" is read-only (the card may be worn out)");
+            DiskFault::ReadOnly.condition().saying(message)
         });
-        let full = self.full.map(|free| Condition {
-            message: format!("its data partition is full: {} MB left", free >> 20),
-            ..DiskFault::Full.condition()
+        let full = self.full.map(|free| {
+            let message = card().and(format!(" is full: {} MB left", free >> 20));
+            DiskFault::Full.condition().saying(message)
         });
         let low = self.low.map(|_| {
             let when = match self.low_now {

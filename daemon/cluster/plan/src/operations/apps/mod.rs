@@ -15,7 +15,7 @@ use super::{Failure, Next, add_note, check_spec};
 use crate::apps::data::{self, AppData};
 use crate::draft::Draft;
 use management::{FailureKind, Operation, OperationParts, OperationSpec, OperationState, Phase};
-use model::Service;
+use model::{Notice, Service};
 use state::Format;
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ impl Target {
 }
 
 /// The title and the parts of an operation, each of which could begin now.
-fn plan(draft: &Draft<'_>, spec: &OperationSpec) -> Result<(String, Vec<OperationSpec>), String> {
+fn plan(draft: &Draft<'_>, spec: &OperationSpec) -> Result<(Notice, Vec<OperationSpec>), String> {
     let app = Target::find(draft, spec.app().unwrap_or_default())?;
     let (title, parts) = match spec {
         OperationSpec::MoveApp(spec) => moving::plan(draft, &app, spec)?,
@@ -60,7 +60,7 @@ fn plan(draft: &Draft<'_>, spec: &OperationSpec) -> Result<(String, Vec<Operatio
 }
 
 /// Returns the title.
-pub(super) fn check(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String> {
+pub(super) fn check(draft: &Draft<'_>, spec: &OperationSpec) -> Result<Notice, String> {
     super::check_managers(draft, Format::Apps)?;
     plan(draft, spec).map(|(title, _)| title)
 }

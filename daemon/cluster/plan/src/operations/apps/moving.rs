@@ -6,14 +6,14 @@ use crate::draft::{Draft, takes_tasks};
 use crate::operations::{Failure, Next, followers, moves, present};
 use crate::{new_task, scheduler};
 use management::{Move, MoveApp, MoveReplicated, OperationSpec};
-use model::{CARD, LocalCopy, Node, NodeId, Service, Task};
+use model::{CARD, LocalCopy, Node, NodeId, Notice, Service, Task, notice};
 use std::collections::BTreeMap;
 
 pub(super) fn plan(
     draft: &Draft<'_>,
     app: &Target,
     spec: &MoveApp,
-) -> Result<(String, Vec<OperationSpec>), String> {
+) -> Result<(Notice, Vec<OperationSpec>), String> {
     let (to, name) = (present(draft, &spec.to)?, &app.name);
     let board = &to.description.hostname;
     moves::check_disk(draft, &to.id, spec.disk.as_ref())?;
@@ -42,7 +42,7 @@ pub(super) fn plan(
         .iter()
         .try_for_each(|task| followers::check_folders(task, board, spec.same_folders))?;
     scheduler::check_fit(draft, &bound, &to.id)?;
-    Ok((format!("move {name} to {place}"), parts))
+    Ok((notice!["move ", Notice::app(name), format!(" to {place}")], parts))
 }
 
 /// A move for the local volumes of each board, and then one for the replicated volumes.

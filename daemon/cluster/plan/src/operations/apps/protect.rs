@@ -7,7 +7,7 @@ use crate::draft::{Draft, takes_tasks};
 use crate::operations::{Failure, Next, add_note};
 use jiff::SignedDuration;
 use management::{Operation, OperationSpec, Phase, ProtectApp, Replicate};
-use model::Contents;
+use model::{Contents, Notice, notice};
 
 /// For a second board to be chosen. Its copy may then take any time.
 const PLACEMENT_TIMEOUT: SignedDuration = SignedDuration::from_mins(2);
@@ -16,7 +16,7 @@ pub(super) fn plan(
     draft: &Draft<'_>,
     app: &Target,
     spec: &ProtectApp,
-) -> Result<(String, Vec<OperationSpec>), String> {
+) -> Result<(Notice, Vec<OperationSpec>), String> {
     let name = &app.name;
     if app.services().count() < app.members.len() {
         return Err(format!(
@@ -57,7 +57,10 @@ pub(super) fn plan(
             size: spec.sizes.get(&local.name).cloned(),
         }))
     });
-    Ok((format!("protect {name}"), parts.collect::<Result<_, _>>()?))
+    Ok((
+        notice!["protect ", Notice::app(name)],
+        parts.collect::<Result<_, _>>()?,
+    ))
 }
 
 /// Removes the constraints for one board: second copies go only to boards that the services may run on.

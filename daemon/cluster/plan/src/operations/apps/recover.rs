@@ -7,13 +7,13 @@ use crate::draft::{Draft, takes_tasks};
 use crate::operations::restores::aftermath;
 use crate::operations::{Failure, Next, present, unfinished_restores};
 use management::{AppStatus, Operation, OperationSpec, RecoverApp, RecoveryOffer, Restore};
-use model::VolumeBackup;
+use model::{Notice, VolumeBackup, notice};
 
 pub(super) fn plan(
     draft: &Draft<'_>,
     app: &Target,
     spec: &RecoverApp,
-) -> Result<(String, Vec<OperationSpec>), String> {
+) -> Result<(Notice, Vec<OperationSpec>), String> {
     let (to, name) = (present(draft, &spec.to)?, &app.name);
     let (board, status) = (
         &to.description.hostname,
@@ -82,7 +82,7 @@ pub(super) fn plan(
             });
         }
     }
-    let title = format!("continue {name} on {board}");
+    let title = notice!["continue ", Notice::app(name), format!(" on {board}")];
     Ok((title, parts.into_iter().map(OperationSpec::Restore).collect()))
 }
 

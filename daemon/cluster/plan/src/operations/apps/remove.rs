@@ -8,14 +8,14 @@
 use crate::draft::Draft;
 use crate::operations::{Failure, Next, Outcome, check_release, followers, present, stops};
 use management::{Action, Operation, Phase, RemoveApp, Step};
-use model::NodeId;
+use model::{NodeId, Notice, notice};
 use std::collections::BTreeSet;
 
 /// The longest name of an app, in bytes.
 const MAX_NAME: usize = 255;
 
 /// Returns the title.
-pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RemoveApp) -> Result<String, String> {
+pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RemoveApp) -> Result<Notice, String> {
     check_release(draft)?;
     if !(1..=MAX_NAME).contains(&spec.app.len()) || spec.app.contains(char::is_control) {
         return Err(format!(
@@ -31,7 +31,7 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RemoveApp) -> Resul
             )
         })?;
     }
-    Ok(format!("remove {}", spec.app))
+    Ok(notice!["remove ", Notice::app(&spec.app)])
 }
 
 fn check_unshared(draft: &Draft<'_>, spec: &RemoveApp) -> Result<(), String> {

@@ -30,8 +30,8 @@ use management::{
 };
 use model::settings::backup::APPEND_ONLY;
 use model::{
-    BackupPlace, Contents, LocalCopy, LocalVolume, Node, NodeId, OperationId, ReplicatedVolume, first_names,
-    is_being_filled,
+    BackupPlace, Contents, LocalCopy, LocalVolume, Node, NodeId, Notice, OperationId, ReplicatedVolume,
+    is_being_filled, notice,
 };
 use state::Format;
 use std::collections::BTreeSet;
@@ -84,7 +84,7 @@ pub fn volumes_saved_by<'a>(
 }
 
 /// Returns the title.
-pub(super) fn check(draft: &Draft<'_>, spec: &Backup) -> Result<String, String> {
+pub(super) fn check(draft: &Draft<'_>, spec: &Backup) -> Result<Notice, String> {
     check_set_up(draft, spec.place)?;
     if spec.volumes.len() > MAX_VOLUMES {
         return Err(format!(
@@ -95,11 +95,11 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Backup) -> Result<String, String> 
         .iter()
         .try_for_each(|name| model::check_data_name(name))?;
     let title = match (spec.volumes.is_empty(), spec.nightly) {
-        (true, true) => "scheduled backup".to_owned(),
-        (true, false) => "backup".to_owned(),
-        (false, _) => format!("backup of {}", first_names(&spec.volumes)),
+        (true, true) => "scheduled backup".into(),
+        (true, false) => "backup".into(),
+        (false, _) => notice!["backup of ", Notice::volumes(&spec.volumes)],
     };
-    Ok(title + spec.place.suffix())
+    Ok(title.and(spec.place.suffix()))
 }
 
 /// A queued backup with this spec that has saved nothing yet, so that all its snapshots will be newer than the request.

@@ -61,7 +61,10 @@ pub(super) fn note_unsaved(draft: &Draft<'_>, operation: &mut Operation, spec: &
         if is_meant && !unsaved.is_empty() {
             add_note(
                 &mut operation.status,
-                format!("backups of {name} leave out {}", unsaved.join(", ")),
+                format!(
+                    "backups of {name} leave out {}",
+                    model::Notice::join(unsaved, ", ")
+                ),
             );
         }
     }

@@ -8,7 +8,7 @@ use crate::draft::Draft;
 use crate::operations::{backups, check_release};
 use management::{Operation, Recovery, RestoreCluster};
 use model::settings::backup::ID;
-use model::{BackupPlace, Node, NodeId, NodeState, Timestamp, first_names};
+use model::{BackupPlace, Node, NodeId, NodeState, Notice, Timestamp, first_names};
 use rand::Rng;
 use state::View;
 
@@ -193,13 +193,13 @@ fn left_by_earlier_restores(draft: &Draft<'_>) -> Recovery {
 }
 
 /// Returns the title.
-pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RestoreCluster) -> Result<String, String> {
+pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RestoreCluster) -> Result<Notice, String> {
     if spec.rest.is_none() {
         return Err("a cluster is restored by bramble restore --cluster".to_owned());
     }
     check_release(draft)?;
     backups::check_set_up(draft, spec.place)?;
-    Ok("restore what the cluster lacks".to_owned())
+    Ok("restore what the cluster lacks".into())
 }
 
 /// Takes the rest over from the earlier restores.

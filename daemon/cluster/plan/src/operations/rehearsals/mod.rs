@@ -24,7 +24,7 @@ use management::{
     Action, BackupStep, FailureKind, Operation, Phase, REHEARSE_LABEL, RehearsalProgress, Rehearsals,
     Rehearse, Restore, Step, StepOutput, rehearsal_name,
 };
-use model::{MountPoint, NodeId, Service, size_in_words};
+use model::{MountPoint, NodeId, Notice, Service, notice, size_in_words};
 use state::Format;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -90,7 +90,7 @@ fn needed_lacks(draft: &Draft<'_>, app: &str) -> BTreeSet<String> {
     let (data, mut all) = (data::of(draft, &draft.members_of(app)), BTreeSet::new());
     for member in &copied {
         let mounts = left_out::of_member(draft, &object, member, &data).into_iter();
-        all.extend(mounts.filter(|one| one.is_needed).map(|one| one.phrase));
+        all.extend(mounts.filter(|one| one.is_needed).map(|one| one.phrase.text));
         all.extend(confinement::lacks(draft, member, &copied));
     }
     all
@@ -107,7 +107,7 @@ fn shortened(phrases: Vec<String>) -> Vec<String> {
 }
 
 /// Returns the title.
-pub(super) fn check(draft: &Draft<'_>, spec: &Rehearse) -> Result<String, String> {
+pub(super) fn check(draft: &Draft<'_>, spec: &Rehearse) -> Result<Notice, String> {
     backups::check_set_up(draft, spec.place)?;
     check_managers(draft, Format::Apps)?;
     prepare(draft, spec)?;
@@ -116,7 +116,11 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Rehearse) -> Result<String, String
         .all(|member| member.spec.is_job())
     {
         true => Err(format!("{} has no program that is meant to run", spec.app)),
-        false => Ok(format!("rehearsal of {}{}", spec.app, spec.place.suffix())),
+        false => Ok(notice![
+            "rehearsal of ",
+            Notice::app(&spec.app),
+            spec.place.suffix()
+        ]),
     }
 }
 

@@ -19,14 +19,14 @@ use jiff::SignedDuration;
 use management::{
     Action, AppProgress, BackupStep, Operation, Phase, Restore, RestoreApp, Staging, StagingPass, Step,
 };
-use model::first_names;
+use model::{Notice, first_names, notice};
 use state::Format;
 
 /// For the tasks to stop, and for a replicated volume to open.
 const TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
 
 /// Returns the title.
-pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RestoreApp) -> Result<String, String> {
+pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RestoreApp) -> Result<Notice, String> {
     let snapshots = offered(draft, spec)?;
     backups::check_set_up(draft, spec.place)?;
     if !spec.snapshots.is_empty() {
@@ -41,12 +41,12 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RestoreApp) -> Resu
     }
     let name = draft.service(&spec.service).map(|service| {
         if spec.snapshots.is_empty() {
-            service.spec.name.as_str()
+            Notice::member(&service.spec.name)
         } else {
-            service.app()
+            Notice::app(service.app())
         }
     });
-    Ok(format!("restore the data of {}", name.unwrap_or_default()))
+    Ok(notice!["restore the data of ", name.unwrap_or_default()])
 }
 
 fn progress(operation: &mut Operation) -> &mut AppProgress {

@@ -10,10 +10,10 @@ use crate::board_constraints::retarget_service;
 use crate::draft::Draft;
 use crate::operations::{Failure, Next, Outcome, backups, followers, passed_over, present};
 use management::{Action, BackupStep, Operation, Phase, Restore, Step};
-use model::{Contents, LocalCopy};
+use model::{Contents, LocalCopy, Notice, notice};
 
 /// Returns the title.
-pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String> {
+pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<Notice, String> {
     backups::check_set_up(draft, spec.place)?;
     super::check_names(draft, &spec.source, &spec.volume)?;
     backups::check_snapshot_id(&spec.snapshot)?;
@@ -31,7 +31,7 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<
         Some(replicated) if replicated.writer.as_ref() != Some(&spec.node) => Err(format!(
             "{name} is a replicated volume and is not open on {board}"
         )),
-        _ => Ok(format!("restore {name} on {board}")),
+        _ => Ok(notice!["restore ", Notice::volume(name), format!(" on {board}")]),
     }
 }
 

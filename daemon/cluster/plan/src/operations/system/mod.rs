@@ -16,7 +16,7 @@ use management::{
     Action, BundlePlaces, FailureKind, Operation, Phase, Step, SystemProgress, SystemStep, UpdateActivity,
     UpdateSystem, is_of_rehearsal,
 };
-use model::{Node, NodeId, NodeRole, Protocol, Service, ServiceId, TaskState, first_names};
+use model::{Node, NodeId, NodeRole, Notice, Protocol, Service, ServiceId, TaskState, first_names};
 use state::Format;
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ const MAX_MINUTES: u64 = 365 * 24 * 60;
 const MAX_TEXT: usize = 2048;
 
 /// Returns the title.
-pub(super) fn check(draft: &Draft<'_>, spec: &UpdateSystem) -> Result<String, String> {
+pub(super) fn check(draft: &Draft<'_>, spec: &UpdateSystem) -> Result<Notice, String> {
     let BundlePlaces {
         version,
         holders,
@@ -52,7 +52,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &UpdateSystem) -> Result<String, St
         return Err(older_release(&board.name));
     }
     match rollout::blockers(&cluster, version)[..] {
-        [] => Ok(format!("update the boards to {version}")),
+        [] => Ok(format!("update the boards to {version}").into()),
         ref blockers => Err(blockers.join("; ")),
     }
 }

@@ -13,7 +13,10 @@ use crate::operations::{Failure, Next, Outcome, add_note, check_managers};
 use crate::orchestrator::update::bump_version;
 use jiff::SignedDuration;
 use management::{Action, AppProgress, Operation, OperationSpec, Phase, ServiceUpdate, Step, UpdateApp};
-use model::{AppPostponement, AppUpdateMode, Service, UPDATE_LABEL, is_digest, short_digest, tag_and_digest};
+use model::{
+    AppPostponement, AppUpdateMode, Notice, Service, UPDATE_LABEL, is_digest, notice, short_digest,
+    tag_and_digest,
+};
 use state::Format;
 use std::sync::Arc;
 
@@ -53,7 +56,7 @@ impl Member {
 }
 
 /// Returns the title.
-pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &UpdateApp) -> Result<String, String> {
+pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &UpdateApp) -> Result<Notice, String> {
     let service = draft.service(&spec.service);
     let service = service.ok_or_else(|| format!("service {} not found", spec.service))?;
     let name = &service.spec.name;
@@ -78,8 +81,9 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &UpdateApp) -> Resul
     Ok(title(service, spec))
 }
 
-pub(super) fn title(service: &Service, spec: &UpdateApp) -> String {
-    format!("update {} to {}", service.spec.name, short_digest(&spec.digest))
+pub(super) fn title(service: &Service, spec: &UpdateApp) -> Notice {
+    let image = Notice::term(short_digest(&spec.digest), "another version");
+    notice!["update ", Notice::member(&service.spec.name), " to ", image]
 }
 
 pub(super) fn progress(operation: &mut Operation) -> &mut AppProgress {
@@ -188,7 +192,13 @@ fn add_siblings(
         members.extend(digest.map(|digest| Member::new(other, digest)));
     }
     if members.len() > 1 {
-        operation.title = format!("update {} ({} services)", first.app(), members.len());
+        let title = notice![
+            "update ",
+            Notice::app(first.app()),
+            format!(" ({} services)", members.len())
+        ];
+        operation.title = title.text;
+        operation.mentions = title.mentions;
     }
 }
 

@@ -18,7 +18,7 @@ use management::{
     AppChange, ChangeEnding, ChangedService, Operation, OperationSpec, OperationState, Phase, UpdateApp,
 };
 use model::errdefs::Error;
-use model::{OperationId, Service, ServiceSpec, Timestamp};
+use model::{Notice, OperationId, Service, ServiceSpec, Timestamp, notice};
 use rand::Rng;
 use spec::{CONFINED, is_confined, touches_tasks};
 use state::{Change, Object, Transaction, View};
@@ -104,7 +104,8 @@ pub fn guard_change(
         is_of_whole_app: true,
         skips_backup: options.skips_backup,
     });
-    let mut operation = Operation::new(draft.new_operation_id(), spec, format!("update {app}"), now);
+    let title = notice!["update ", Notice::app(app)];
+    let mut operation = Operation::new(draft.new_operation_id(), spec, title, now);
     join(&mut operation, &mut change, &differences, options.version, now)?;
     announce_hold(transaction, &operation.id, &change, now);
     store(transaction, before, operation, change);
