@@ -128,18 +128,6 @@ pub(crate) fn keep_secret(source: &mut Source, previous: &Source) {
     }
 }
 
-/// The names of the cluster's secrets that a source refers to.
-pub(crate) fn kept(source: &Source) -> impl Iterator<Item = &str> {
-    let variables = source.variables.values().filter_map(|value| match value {
-        Value::Kept(name) => Some(name.as_str()),
-        _ => None,
-    });
-    variables.chain(source.files.values().filter_map(|file| match &file.content {
-        Content::Kept(name) => Some(name.as_str()),
-        _ => None,
-    }))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

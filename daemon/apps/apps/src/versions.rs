@@ -17,8 +17,6 @@ use std::collections::BTreeMap;
 
 /// The variable of ready apps that binds them to a board.
 const BOARD: &str = "BOARD";
-/// The number of versions that are kept.
-const MAX_VERSIONS: usize = 10;
 
 /// A source that was deployed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,20 +98,8 @@ pub fn undone_version(app: &management::App) -> Option<u32> {
         .filter(|number| Some(*number) >= newest)
 }
 
-/// The versions that stay beside a new one: the recent ones, the current one for the update's way back, and the last that ran.
-pub(crate) fn retained(all: &[Version]) -> Vec<&Version> {
-    let ran = all.iter().find(|version| version.outcome == Some(Outcome::Ran));
-    let recent = all.iter().take(MAX_VERSIONS - 1);
-    let mut kept: Vec<&Version> = recent.chain(Version::current(all)).chain(ran).collect();
-    // The version that has replaced the images of the last working version has the record of their digests.
-    kept.extend(ran.and_then(|ran| {
-        replacing(all, ran.number).rfind(|version| !version.record.replaced_images.is_empty())
-    }));
-    kept
-}
-
 /// The versions after this one whose changes have lasted.
-fn replacing(all: &[Version], number: u32) -> impl DoubleEndedIterator<Item = &Version> {
+fn replacing(all: &[Version], number: u32) -> impl Iterator<Item = &Version> {
     all.iter()
         .filter(move |version| version.number > number && !version.is_undone())
 }
@@ -130,7 +116,8 @@ pub(crate) struct Record {
     pub project: Option<StoredProject>,
 }
 
-/// The data of a version's config. Earlier releases read it as a source.
+/// The data of a version's config. Earlier releases read it as a source. The leader reads the names of its
+/// secrets (`controlapi::version_retention`).
 #[derive(Serialize, Deserialize)]
 struct Stored {
     #[serde(flatten)]
@@ -334,11 +321,9 @@ mod tests {
     }
 
     #[test]
-    fn failed_attempts_displace_neither_the_working_version_nor_its_images() {
+    fn an_undone_version_has_replaced_no_image() {
         let all = history("rrufffuuuuuuuuu");
-        let kept = retained(&all);
-        let old = (1..=6).filter(|number| kept.iter().any(|version| version.number == *number));
-        assert_eq!(old.collect::<Vec<u32>>(), [2, 4, 6]);
+
         assert_eq!(images_before(&all, 2)["web"].image, "before 4");
     }
 

@@ -2,7 +2,7 @@
 
 use crate::review::{Origin, Terms, Way, secret_refusal};
 use crate::services::{self, ServiceRequest, SpecSource};
-use crate::{networks, secrets_configs, versions, volumes};
+use crate::{networks, secrets_configs, version_retention, versions, volumes};
 use management::{AppWish, ServiceRevision};
 use model::errdefs::Error;
 use model::{
@@ -211,6 +211,7 @@ pub(crate) fn decide(
     let stopped = identity
         .filter(|_| deployment.stops_app)
         .map(|(app, _)| app.to_owned());
+    let identity = identity.map(|(app, number)| (app.to_owned(), number));
     let mut staged = Staged {
         view: view.clone(),
         transaction: Transaction::new(),
@@ -236,6 +237,14 @@ pub(crate) fn decide(
         }
         staged.add(crate::apps::wish(&staged.view, &app, AppWish::Stop, now)?)?;
     }
+
+    // An update that began earlier may go back to specs that no service shows any more.
+    if let Some((app, number)) = identity
+        && !plan::is_updating(view, reports, &app, now, rng)
+    {
+        staged.add(version_retention::removals(view, &staged.view, &app, number))?;
+    }
+
     let mut transaction = staged.transaction;
     volumes::add_mounted(view, reports, &mut transaction, now, rng)?;
     Ok(transaction)

@@ -80,6 +80,7 @@ pub mod standby;
 pub mod subnets;
 pub mod takeover;
 mod trusted_proxies;
+mod version_retention;
 mod versions;
 pub mod volumes;
 

@@ -11,6 +11,7 @@ use management::{
 use model::errdefs::Error;
 use model::{AccessRole, ConfigSpec};
 use plan::review::{Places, Provenance};
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use state::View;
 use std::cmp::Reverse;
@@ -19,8 +20,8 @@ use std::cmp::Reverse;
 const FILE_AUTHOR_LABEL: &str = "com.bramble.app.file-author";
 /// The labels that only the leader sets.
 const STAMPS: [&str; 3] = [APP_AUTHOR_LABEL, APP_ROLE_LABEL, FILE_AUTHOR_LABEL];
-/// The number of an app's newest versions that clients keep.
-const RECENT: usize = 10;
+/// The number of an app's newest versions that are kept.
+pub(crate) const RECENT: usize = 10;
 
 fn label<'a>(spec: &'a ConfigSpec, key: &str) -> Option<&'a str> {
     spec.labels.as_ref()?.get(key).map(String::as_str)
@@ -32,7 +33,7 @@ pub(crate) fn identity(spec: &ConfigSpec) -> Option<(&str, u32)> {
 }
 
 /// An app's versions with their numbers, the newest first. They are found by their labels, as clients find them.
-fn all<'a>(view: &'a View, app: &str) -> Vec<(u32, &'a ConfigSpec)> {
+pub(crate) fn all<'a>(view: &'a View, app: &str) -> Vec<(u32, &'a ConfigSpec)> {
     let own = view
         .configs()
         .filter(|config| label(&config.spec, APP_LABEL) == Some(app));
@@ -43,14 +44,14 @@ fn all<'a>(view: &'a View, app: &str) -> Vec<(u32, &'a ConfigSpec)> {
     all
 }
 
-fn outcomes<'a>(view: &'a View, app: &str) -> &'a [VersionOutcome] {
+pub(crate) fn outcomes<'a>(view: &'a View, app: &str) -> &'a [VersionOutcome] {
     view.app(app)
         .map(|app| app.outcomes.as_slice())
         .unwrap_or_default()
 }
 
 /// The version that an app's services come from.
-fn current<'a>(view: &'a View, app: &str) -> Option<(u32, &'a ConfigSpec)> {
+pub(crate) fn current<'a>(view: &'a View, app: &str) -> Option<(u32, &'a ConfigSpec)> {
     let is_undone = |number: u32| {
         outcomes(view, app)
             .iter()
@@ -64,8 +65,13 @@ fn current<'a>(view: &'a View, app: &str) -> Option<(u32, &'a ConfigSpec)> {
         .copied()
 }
 
-fn contents(spec: &ConfigSpec) -> Option<Map<String, Value>> {
+/// A version's data; none if it has another shape.
+pub(crate) fn parse<T: DeserializeOwned>(spec: &ConfigSpec) -> Option<T> {
     serde_json::from_slice(&BASE64_STANDARD.decode(spec.data.as_ref()?).ok()?).ok()
+}
+
+fn contents(spec: &ConfigSpec) -> Option<Map<String, Value>> {
+    parse(spec)
 }
 
 /// The places at which the services of an app's current version write.
