@@ -4,12 +4,9 @@
 //! [`AppSpec`] is not the default, or it has had a rehearsal, an unfinished restore or a backup of an anonymous volume. A forgotten app
 //! keeps its object as long as its data.
 
-use model::{
-    BackupPlace, Labels, Mention, Meta, MountPoint, NodeId, Notice, ServiceId, VolumeBackup, notice,
-};
+use model::{BackupPlace, Labels, Meta, MountPoint, NodeId, Notice, ServiceId, VolumeBackup, notice};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
-use std::collections::BTreeMap;
 
 /// The label of an app's configs and secrets, with the app's name.
 pub const APP_LABEL: &str = "com.bramble.app";
@@ -274,8 +271,8 @@ pub struct AppStatus {
     /// The reasons why it would not survive the loss of a board, as phrases.
     pub risks: Vec<String>,
     /// The objects that each phrase of `Risks`, `LeftOut` and `Unsaved` names.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub mentions: BTreeMap<String, Vec<Mention>>,
+    #[serde(skip_serializing_if = "crate::MentionTable::is_empty")]
+    pub mentions: crate::MentionTable,
     /// True if the cluster has too few managers to act on the loss of a manager by itself.
     pub lacks_managers: bool,
     /// The lost boards that have its data, or that its constraints ask for.
@@ -332,24 +329,6 @@ impl AppAnonymousVolume {
 }
 
 impl AppStatus {
-    /// Records the mentions of phrases, and returns their texts for one of the lists of phrases.
-    pub fn record(&mut self, phrases: impl IntoIterator<Item = Notice>) -> Vec<String> {
-        let mut texts = Vec::new();
-        for Notice { text, mentions } in phrases {
-            if !mentions.is_empty() {
-                self.mentions.insert(text.clone(), mentions);
-            }
-            texts.push(text);
-        }
-        texts
-    }
-
-    /// One of the lists of phrases, with its mentions.
-    pub fn list(&self, phrases: &[String], separator: &str) -> Notice {
-        let notice = |text: &String| Notice::new(text, self.mentions.get(text).map_or(&[], Vec::as_slice));
-        Notice::join(phrases.iter().map(notice), separator)
-    }
-
     /// All its volumes and folders, each with a name for people.
     pub fn titled_volumes(&self) -> impl Iterator<Item = (Notice, &AppVolume)> {
         let named = self
@@ -373,7 +352,7 @@ impl AppStatus {
         if self.unsaved.is_empty() {
             return None;
         }
-        let unsaved = self.list(&self.unsaved, ", ");
+        let unsaved = self.mentions.join(&self.unsaved, ", ");
         Some(notice![
             "Backups of ",
             Notice::app(&self.app.name),
@@ -388,7 +367,7 @@ impl AppStatus {
         let left_out = (!self.left_out.is_empty()).then(|| {
             notice![
                 "A restore does not bring back ",
-                self.list(&self.left_out, ", "),
+                self.mentions.join(&self.left_out, ", "),
                 "."
             ]
         });
@@ -443,7 +422,7 @@ impl AppStatus {
     /// [`Self::survives`] as a sentence, with the reasons.
     pub fn survival(&self) -> Notice {
         if !self.risks.is_empty() {
-            let risks = self.list(&self.risks, "; ");
+            let risks = self.mentions.join(&self.risks, "; ");
             return notice!["It would not survive the loss of a board: ", risks, "."];
         }
         if self.lacks_managers {

@@ -245,7 +245,11 @@ fn of_operation(before: &ClusterView, after: &ClusterView, id: &OperationId) -> 
         (None | Some(false), true) => state.to_string(),
         _ => return None,
     };
-    let error = operation.status.error.as_ref().map(|error| format!(": {error}"));
+    let status = &operation.status;
+    let error = status
+        .error
+        .as_ref()
+        .map(|error| notice![": ", status.mentions.notice(error)]);
     let message = notice![operation.notice(), ": ", &outcome, error.unwrap_or_default()];
     let app = operation
         .spec

@@ -54,6 +54,9 @@ pub struct OperationStatus {
     /// Results and warnings for the user, in order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The objects that the error and each note name.
+    #[serde(skip_serializing_if = "crate::MentionTable::is_empty")]
+    pub mentions: crate::MentionTable,
 }
 
 impl OperationStatus {

@@ -131,11 +131,19 @@ pub struct AppFailure {
     pub at: Timestamp,
     /// Its cause.
     pub error: String,
+    /// The objects that the cause names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub mentions: Vec<crate::Mention>,
     /// The data from before the update. These snapshots are not pruned.
     pub snapshots: Vec<AppSnapshot>,
 }
 
 impl AppFailure {
+    /// The cause with its mentions.
+    pub fn notice(&self) -> crate::Notice {
+        crate::Notice::new(&self.error, &self.mentions)
+    }
+
     /// A sentence, with a leading space, that names the other apps whose files a restore replaces; empty if there are none.
     pub fn sharing_note(&self, app: &str, services: &[crate::Service]) -> String {
         let users = services.iter().filter(|service| {

@@ -134,6 +134,8 @@ impl Notice {
         let next = next.into();
         let offset = self.text.len();
 
+        // A text that was shortened has mentions beyond its end, which would fit the appended words.
+        self.mentions.retain(|mention| mention.end <= offset);
         self.text.push_str(&next.text);
         self.mentions
             .extend(next.mentions.into_iter().map(|mention| Mention {
@@ -279,6 +281,13 @@ mod tests {
 
         assert_eq!(marked(&notice), "é <x> c");
         assert_eq!(marked(&notice!["a ", notice]), "a é <x> c");
+    }
+
+    #[test]
+    fn a_mention_that_was_cut_off_replaces_no_later_words() {
+        let shortened = Notice::new("of git", &notice!["of ", Notice::app("gitea")].mentions);
+
+        assert_eq!(marked(&shortened.and(" failed")), "of git failed");
     }
 
     #[test]

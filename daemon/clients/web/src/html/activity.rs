@@ -148,10 +148,15 @@ fn time(view: &View<'_>, operation: &Operation) -> String {
     }
 }
 
+/// An operation's error, or one of its notes.
+fn sentence(view: &View<'_>, operation: &Operation, text: &str) -> Markup {
+    with_commands(&view.say(&operation.status.mentions.notice(text)))
+}
+
 /// Its progress, or the cause of its failure.
 fn progress(view: &View<'_>, operation: &Operation) -> Markup {
     html! {
-        @if let Some(error) = &operation.status.error { p.note.bad { (with_commands(error)) } }
+        @if let Some(error) = &operation.status.error { p.note.bad { (sentence(view, operation, error)) } }
         @if let Some(progress) = operation.progress.as_ref().filter(|_| !operation.status.state.has_ended()) {
             p.quiet { (view.say(&progress.notice())) @if let Some(percent) = progress.percent() { " " (percent) "\u{a0}%" } }
             @if let Some(percent) = progress.percent() { meter aria-hidden="true" min="0" max="100" value=(percent) {} }
@@ -170,7 +175,7 @@ fn operation(view: &View<'_>, operation: &Operation) -> Markup {
         (head(&view.say(&operation.notice()), Some(("#/activity", "Activity")), html! { div role="status" { (parts::state(level, &text)) } }))
         div.card {
             (progress(view, operation))
-            @for note in &operation.status.notes { p { (with_commands(note)) } }
+            @for note in &operation.status.notes { p { (sentence(view, operation, note)) } }
             dl.facts {
                 (fact("Started", &(view.time(operation.meta.created_at) + by)))
                 @if operation.status.state.has_ended() { (fact("Ended", &view.time(operation.meta.updated_at))) }

@@ -114,7 +114,7 @@ fn unprotected(status: &AppStatus) -> Condition {
     let name = &status.app.name;
     let message = notice![
         "it would not survive the loss of a board: ",
-        status.list(&status.risks, "; ")
+        status.mentions.join(&status.risks, "; ")
     ];
     let advice = format!(
         "\"bramble app protect {name}\" protects it again, \"bramble app protect {name} --off\" ends this warning"

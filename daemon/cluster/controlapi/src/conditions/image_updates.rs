@@ -33,7 +33,7 @@ fn failed(app: &ImageUpdateStatus) -> Option<Condition> {
         "was rolled back"
     };
     let image = Notice::term(&format!("image {digest}"), "another image");
-    let message = notice!["the update to ", image, format!(" {ending}: {}", failure.error)];
+    let message = notice!["the update to ", image, format!(" {ending}: "), failure.notice()];
     let advice = match failure.snapshots.iter().map(|one| one.time).min() {
         Some(time) => format!(
             "that image may have changed {}. To go back to the data of {} and lose later changes, run \"bramble restore \

@@ -7,7 +7,7 @@ use crate::orchestrator::update::is_dirty;
 use crate::platforms;
 use crate::slots::{Slot, fails_update};
 use jiff::SignedDuration;
-use model::{Service, Task, TaskState, Timestamp};
+use model::{Notice, Service, Task, TaskState, Timestamp, notice};
 use std::sync::Arc;
 
 /// The time after which services count as running: a program that crashes at its start also runs for a moment. `bramble app deploy` waits
@@ -17,7 +17,7 @@ pub(crate) const STABLE_TIME: SignedDuration = SignedDuration::from_secs(2);
 const MAX_FAILURES: usize = 3;
 
 /// Checks that no task of the service's spec has failed. `allows_retries`: a first start may fail until the service's database is up.
-pub(crate) fn check(draft: &Draft<'_>, service: &Service, allows_retries: bool) -> Result<(), String> {
+pub(crate) fn check(draft: &Draft<'_>, service: &Service, allows_retries: bool) -> Result<(), Notice> {
     let is_own = |task: &&Arc<Task>| {
         Some(task.origin.spec_version) == service.spec_version
             && !task.origin.is_archived
@@ -40,13 +40,24 @@ pub(crate) fn check(draft: &Draft<'_>, service: &Service, allows_retries: bool) 
             _ => failed.is_some() || own().any(|task| task.origin.failures > 0),
         };
         if is_fatal {
-            return Err(failed.map_or("one of its tasks failed".to_owned(), |task| {
-                let error = task.status.err.as_deref().unwrap_or("exit code 0");
-                format!("its task on {} ended: {error}", draft.host_name(task))
-            }));
+            return Err(match failed {
+                Some(task) => ending(draft, task),
+                None => notice!["one of its ", Notice::term("tasks", "programs"), " failed"],
+            });
         }
     }
     Ok(())
+}
+
+/// Says where and why a task has ended.
+fn ending(draft: &Draft<'_>, task: &Task) -> Notice {
+    let error = task.status.error_notice().unwrap_or_else(|| "exit code 0".into());
+    notice![
+        "its ",
+        Notice::term("task", "program"),
+        format!(" on {} ended: ", draft.host_name(task)),
+        error
+    ]
 }
 
 /// The time since which all tasks of the service's spec run, or have done their work.

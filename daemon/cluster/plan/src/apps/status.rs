@@ -6,7 +6,7 @@ use crate::constraint_enforcer::can_hold;
 use crate::draft::{Draft, takes_tasks};
 use crate::scheduler::board_to_continue;
 use crate::{BackupAge, Reports, board_constraints};
-use management::{AppStatus, AppVersion, AppVolume};
+use management::{AppStatus, AppVersion, AppVolume, MentionTable};
 use model::{BackupPlace, HeldSnapshot, Node, NodeRole, Notice, Service, TaskState, Timestamp, notice};
 use rand::Rng;
 use state::View;
@@ -45,7 +45,7 @@ pub fn app_statuses(
         .map(|mut status| {
             if status.risks.is_empty() {
                 let risk = failovers.risk(&draft, &status.services);
-                status.risks = status.record(risk);
+                status.risks = status.mentions.record_all(risk);
             }
             status.continue_on = continue_on(&draft, &status);
             status
@@ -131,11 +131,11 @@ pub(crate) fn status(
     app.unfinished_restore
         .take_if(|restore| draft.operations().any(|one| one.completes(restore)));
 
-    let mut phrases = AppStatus::default();
+    let mut mentions = MentionTable::default();
     AppStatus {
         anonymous_volumes: super::anonymous::statuses(draft, &app, members),
-        left_out: phrases.record(super::left_out::phrases(draft, &app, members, &data)),
-        unsaved: phrases.record(super::left_out::unsaved(draft, members, &data)),
+        left_out: mentions.record_all(super::left_out::phrases(draft, &app, members, &data)),
+        unsaved: mentions.record_all(super::left_out::unsaved(draft, members, &data)),
         app,
         update: crate::operations::update_of_app(draft, name),
         services: services.iter().map(|service| service.id.clone()).collect(),
@@ -157,8 +157,8 @@ pub(crate) fn status(
                 (!others.is_empty()).then_some((volume, others))
             })
             .collect(),
-        risks: phrases.record(risks),
-        mentions: phrases.mentions,
+        risks: mentions.record_all(risks),
+        mentions,
         lacks_managers: managers.filter(|node| !is_gone(draft, &node.id)).count() < SAFE_MANAGERS,
         lost_boards: lost_boards(draft, members, &data),
         continue_on: None,

@@ -1,6 +1,7 @@
 //! The error of an operation's rule.
 
 use management::{FailureKind, OperationStatus};
+use model::{Mention, Notice};
 use std::fmt;
 
 /// An error with its kind. A plain message is a check that has failed.
@@ -8,12 +9,17 @@ use std::fmt;
 pub(super) struct Failure {
     pub kind: FailureKind,
     pub message: String,
+    mentions: Vec<Mention>,
 }
 
 impl Failure {
-    pub fn new(kind: FailureKind, message: impl Into<String>) -> Self {
-        let message = message.into();
-        Self { kind, message }
+    pub fn new(kind: FailureKind, message: impl Into<Notice>) -> Self {
+        let Notice { text, mentions } = message.into();
+        Self {
+            kind,
+            message: text,
+            mentions,
+        }
     }
 
     pub fn timeout(message: impl Into<String>) -> Self {
@@ -22,7 +28,12 @@ impl Failure {
 
     /// Makes this the operation's error. An operation that commits with an error ends as incomplete.
     pub fn record(self, status: &mut OperationStatus) {
-        (status.error, status.error_kind) = (Some(self.message), Some(self.kind));
+        let error = Notice {
+            text: self.message,
+            mentions: self.mentions,
+        };
+        status.error = Some(status.mentions.record(error));
+        status.error_kind = Some(self.kind);
     }
 }
 

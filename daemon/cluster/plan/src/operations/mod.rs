@@ -241,9 +241,10 @@ fn is_history(operation: &Operation) -> bool {
     operation.status.state.has_ended() && operation.status.remaining.is_empty()
 }
 
-fn add_note(status: &mut OperationStatus, note: String) {
-    if status.notes.len() < MAX_NOTES && !status.notes.contains(&note) {
-        status.notes.push(note);
+fn add_note(status: &mut OperationStatus, note: impl Into<Notice>) {
+    let note = note.into();
+    if status.notes.len() < MAX_NOTES && !status.notes.contains(&note.text) {
+        status.notes.push(status.mentions.record(note));
     }
 }
 

@@ -282,6 +282,23 @@ fn a_failure_brings_back_a_renamed_service() {
 }
 
 #[test]
+fn a_failure_names_its_service_and_its_task_as_values() {
+    let mut site = Site::shop(&[OLD]);
+    site.deploy(&["server image=crash:1 mount=rows"]);
+    site.pass(120);
+
+    let update = site.operations().pop().unwrap();
+    let error = update
+        .status
+        .mentions
+        .notice(update.status.error.as_deref().unwrap());
+    let names: Vec<&str> = error.mentions.iter().map(|one| one.name.as_str()).collect();
+    assert!(names[0].ends_with("server"), "{error:?}");
+    assert!(names[1].starts_with("program"), "{error:?}");
+    assert_eq!(site.failure().mentions[0].name, names[1]);
+}
+
+#[test]
 #[ignore = "long simulation"]
 fn every_kind_of_service_goes_back_whichever_leader_ends() {
     let migration = [

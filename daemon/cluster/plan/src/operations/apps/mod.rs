@@ -15,7 +15,7 @@ use super::{Failure, Next, add_note, check_spec};
 use crate::apps::data::{self, AppData};
 use crate::draft::Draft;
 use management::{FailureKind, Operation, OperationParts, OperationSpec, OperationState, Phase};
-use model::{Notice, Service};
+use model::{Notice, Service, notice};
 use state::Format;
 use std::sync::Arc;
 
@@ -106,14 +106,17 @@ pub(super) fn parts_of<'d>(
 /// Takes over the result of a part that has ended.
 fn collect(operation: &mut Operation, part: &Operation) -> Result<(), Failure> {
     for note in &part.status.notes {
-        add_note(&mut operation.status, note.clone());
+        add_note(&mut operation.status, part.status.mentions.notice(note));
     }
     match (part.status.state, &part.status.error) {
         (_, Some(error)) => {
             let kind = part.status.error_kind.unwrap_or(FailureKind::Step);
-            return Err(Failure::new(kind, format!("{}: {error}", part.title)));
+            return Err(Failure::new(
+                kind,
+                notice![part.notice(), ": ", part.status.mentions.notice(error)],
+            ));
         }
-        (OperationState::Done, None) => add_note(&mut operation.status, format!("{}: done", part.title)),
+        (OperationState::Done, None) => add_note(&mut operation.status, part.notice().and(": done")),
         (_, None) => return Err(format!("{} was cancelled", part.title).into()),
     }
     Ok(())

@@ -69,7 +69,7 @@ pub(super) fn unbind(draft: &mut Draft<'_>, operation: &mut Operation, app: &Tar
         if let Some(board) = board_constraints::boards(service).next() {
             add_note(
                 &mut operation.status,
-                format!("{} is no longer bound to {board}", service.spec.name),
+                Notice::member(&service.spec.name).and(format!(" is no longer bound to {board}")),
             );
             let unpinned = &mut operation.status.parts.get_or_insert_default().unpinned;
             unpinned.insert(service.id.clone(), board_constraints::pins(service));

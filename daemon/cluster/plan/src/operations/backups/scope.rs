@@ -4,7 +4,7 @@ use crate::apps::{self, data, left_out, scope};
 use crate::draft::Draft;
 use crate::operations::{add_note, check_release};
 use management::{Backup, BackupScope, Operation};
-use model::{Contents, NodeId};
+use model::{Contents, NodeId, Notice, notice};
 
 /// The scope on one board. Beside an older release it is empty: that release's restore would delete the excluded files.
 pub(super) fn on_board(draft: &Draft<'_>, node: &NodeId) -> BackupScope {
@@ -61,10 +61,12 @@ pub(super) fn note_unsaved(draft: &Draft<'_>, operation: &mut Operation, spec: &
         if is_meant && !unsaved.is_empty() {
             add_note(
                 &mut operation.status,
-                format!(
-                    "backups of {name} leave out {}",
-                    model::Notice::join(unsaved, ", ")
-                ),
+                notice![
+                    "backups of ",
+                    Notice::app(&name),
+                    " leave out ",
+                    Notice::join(unsaved, ", ")
+                ],
             );
         }
     }

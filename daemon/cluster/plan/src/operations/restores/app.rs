@@ -88,11 +88,10 @@ pub(in crate::operations) fn next(
 
 fn explain(failure: Failure, step: &Step, phase: Phase) -> Failure {
     let message = match (restored_by(step), phase) {
-        ([restore], Phase::Restoring) => format!(
-            "{} was not restored: {failure}. Remove the cause, and repeat the restore",
-            restore.volume
-        ),
-        _ => failure.message,
+        ([restore], Phase::Restoring) => Notice::volume(&restore.volume).and(format!(
+            " was not restored: {failure}. Remove the cause, and repeat the restore"
+        )),
+        _ => return failure,
     };
     Failure::new(failure.kind, message)
 }

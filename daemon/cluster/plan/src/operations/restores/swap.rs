@@ -9,7 +9,7 @@ use crate::operations::{
 };
 use jiff::SignedDuration;
 use management::{Action, FailureKind, Operation, OperationSpec, OperationState, RestoreApp, Step};
-use model::{AppSnapshot, Backoff, NodeId};
+use model::{AppSnapshot, Backoff, NodeId, Notice};
 use state::Format;
 use std::time::Duration;
 
@@ -66,7 +66,10 @@ pub(super) fn note_replaced(operation: &mut Operation, is_replaced: impl Fn(&App
     progress.replaced.extend(replaced.iter().cloned());
     for AppSnapshot { volume, time, .. } in replaced {
         let time = time.strftime("%Y-%m-%d %H:%M:%S UTC");
-        add_note(&mut operation.status, format!("{volume} is as it was at {time}"));
+        add_note(
+            &mut operation.status,
+            Notice::volume(&volume).and(format!(" is as it was at {time}")),
+        );
     }
 }
 

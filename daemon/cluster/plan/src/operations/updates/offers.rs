@@ -5,7 +5,7 @@ use crate::apps::health;
 use crate::draft::Draft;
 use crate::operations::{check_managers, stops};
 use management::{App, Operation, OperationSpec, RestoreOffer};
-use model::{AppFailure, AppSnapshot, Service};
+use model::{AppFailure, AppSnapshot, Notice, Service};
 use state::Format;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -127,10 +127,11 @@ fn judge_unproven(draft: &mut Draft<'_>, app: &mut App) {
         .find_map(|one| health::check(draft, one, true).err())
     {
         offer.failure.at = draft.now;
-        offer.failure.error = format!(
-            "{}. The new images are still in place: stop the app and roll it back before you restore its data",
-            record::shortened(&error)
+        let error = Notice::new(&record::shortened(&error.text), &error.mentions).and(
+            ". The new images are still in place: stop the app and roll it back before you restore its data",
         );
+        offer.failure.error = error.text;
+        offer.failure.mentions = error.mentions;
         show(draft, &app.name, *offer);
     } else if !is_proven(draft, &services) {
         app.unproven = Some(offer);

@@ -274,7 +274,12 @@ pub(in crate::operations) fn undo(draft: &mut Draft<'_>, operation: &mut Operati
     let members = members(draft, operation, spec);
     match (operation.status.phase, &operation.status.error) {
         (Phase::Watching, _) if operation.cancel && !members.iter().any(Member::is_replaced) => {
-            watch::roll_back(draft, operation, &members, (0, "a user cancelled the update"));
+            watch::roll_back(
+                draft,
+                operation,
+                &members,
+                (0, &"a user cancelled the update".into()),
+            );
         }
         (Phase::Watching | Phase::RollingBack, _) => {}
         _ if operation.cancel => {

@@ -12,7 +12,9 @@ use crate::orchestrator::update::settings::start_limit;
 use jiff::SignedDuration;
 use management::{FailureKind, Operation, Phase};
 use model::errdefs::Reason;
-use model::{AppFailure, NodeState, Service, TaskState, Timestamp, UpdateState, UpdateStatus};
+use model::{
+    AppFailure, NodeState, Notice, Service, TaskState, Timestamp, UpdateState, UpdateStatus, notice,
+};
 use std::sync::Arc;
 
 /// The reason why a user's own change cancels an update.
@@ -33,7 +35,7 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation, members: &[
     let mut are_healthy = true;
     for (at, member) in members.iter().enumerate() {
         let verdict = match &member.service.update_status {
-            Some(status) if member.is_replaced() => Err(status.message.clone()),
+            Some(status) if member.is_replaced() => Err(Notice::from(&status.message)),
             // The services that wait for a job limit its time.
             _ if member.service.spec.is_job() => health::check(draft, &member.service, true).map(|()| true),
             _ => is_healthy(draft, operation, &member.service, false),
@@ -104,11 +106,11 @@ pub(super) fn is_healthy(
     operation: &Operation,
     service: &Service,
     is_added: bool,
-) -> Result<bool, String> {
+) -> Result<bool, Notice> {
     health::check(draft, service, is_added || service.spec.is_job())?;
     let status = service.update_status.as_ref();
     if let Some(paused) = status.filter(|status| status.state == UpdateState::Paused) {
-        return Err(paused.message.clone());
+        return Err(Notice::from(&paused.message));
     }
     let is_rolling = status
         .is_some_and(|status| matches!(status.state, UpdateState::Updating | UpdateState::RollbackStarted));
@@ -126,7 +128,15 @@ pub(super) fn is_healthy(
     if let Some(since) = waits_since {
         let limit = patience_with_dependencies(draft, service);
         let deadline = draft.deadline(since, limit);
-        draft.wake(deadline.ok_or_else(|| format!("its tasks did not run within {}", in_words(limit)))?);
+        let late = || {
+            notice![
+                "its ",
+                Notice::term("tasks", "programs"),
+                " did not run within ",
+                in_words(limit)
+            ]
+        };
+        draft.wake(deadline.ok_or_else(late)?);
         return Ok(false);
     }
     let Some(since) = readiness::running_since(draft, service).filter(|_| !is_rolling) else {
@@ -142,14 +152,14 @@ pub(super) fn roll_back(
     draft: &mut Draft<'_>,
     operation: &Operation,
     members: &[Member],
-    (culprit, error): (usize, &str),
+    (culprit, error): (usize, &Notice),
 ) {
     let now = draft.now;
     for member in members.iter().filter(|member| !member.is_replaced()) {
         draft.edit_service(&member.service.id, |service| {
             service.previous_spec = None;
             set_image(service, member.update.previous_image.clone());
-            show_rollback(service, error, now);
+            show_rollback(service, &error.text, now);
         });
     }
     let Some(culprit) = members.get(culprit) else {
@@ -159,7 +169,8 @@ pub(super) fn roll_back(
     let failure = AppFailure {
         digest: culprit.update.digest.clone(),
         at: now,
-        error: record::shortened(error),
+        error: record::shortened(&error.text),
+        mentions: error.mentions.clone(),
         snapshots: progress.map(|one| one.snapshots.clone()).unwrap_or_default(),
     };
     record::edit(draft, &culprit.service.id, |updates| {
@@ -194,6 +205,16 @@ pub(super) fn awaits_rollback(
     deadline.inspect(|at| draft.wake(*at)).is_some()
 }
 
+/// The error of an update of several services that has gone back because of this service.
+pub(super) fn rolled_back_for(service: &Service, cause: Notice) -> Notice {
+    notice![
+        "rolled back for ",
+        Notice::member(&service.spec.name),
+        ": ",
+        cause
+    ]
+}
+
 /// Fails the operation once the rollback has ended. If the old image fails too, the service's own conditions say so.
 pub(super) fn await_rollback(
     draft: &mut Draft<'_>,
@@ -208,9 +229,9 @@ pub(super) fn await_rollback(
         .iter()
         .filter_map(|service| Some((service, record::failure(service)?)));
     let message = match failures.max_by_key(|(_, failure)| failure.at) {
-        Some((_, failure)) if members.len() == 1 => format!("rolled back: {}", failure.error),
-        Some((service, failure)) => format!("rolled back for {}: {}", service.spec.name, failure.error),
-        None => "rolled back".to_owned(),
+        Some((_, failure)) if members.len() == 1 => notice!["rolled back: ", failure.notice()],
+        Some((service, failure)) => rolled_back_for(service, failure.notice()),
+        None => "rolled back".into(),
     };
     Err(Failure::new(FailureKind::Unhealthy, message))
 }

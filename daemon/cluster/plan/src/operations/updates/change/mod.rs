@@ -121,7 +121,7 @@ fn end(
         ChangeEnding::TakenBack => {
             let reason = "a user has gone back to the previous images";
             if !change.is_held && !progress(operation).snapshots.is_empty() {
-                way_back::record_failure(draft, operation, change, None, reason);
+                way_back::record_failure(draft, operation, change, None, &reason.into());
             }
             release(draft, operation, change);
             cancel(operation, reason)
@@ -145,7 +145,8 @@ pub(super) fn undo(draft: &mut Draft<'_>, operation: &mut Operation, mut change:
             );
         }
         if error.is_some() || !change.is_held {
-            way_back::record_failure(draft, operation, &change, None, cause);
+            let cause = operation.status.mentions.notice(cause);
+            way_back::record_failure(draft, operation, &change, None, &cause);
         }
     }
     change.services.clear();

@@ -8,6 +8,7 @@ use crate::operations::updates::data::Copies;
 use crate::operations::updates::{offers, record, watch};
 use crate::operations::{Failure, Next, add_note, stops};
 use management::{AppChange, FailureKind, Operation, Phase};
+use model::Notice;
 use spec::touches_tasks;
 
 /// The watch over the services whose tasks the change replaces.
@@ -28,15 +29,16 @@ pub(super) fn judge(draft: &mut Draft<'_>, operation: &mut Operation, change: &m
         let is_back = service.previous_spec.is_none()
             && previous.is_some_and(|previous| !touches_tasks(&previous.spec, &service.spec));
         let verdict = match &service.update_status {
-            Some(status) if is_back && status.reason.is_some() => Err(status.message.clone()),
+            Some(status) if is_back && status.reason.is_some() => Err(Notice::from(&status.message)),
             _ => watch::is_healthy(draft, operation, &service, previous.is_none()),
         };
         match verdict {
             Ok(is_healthy) => are_healthy &= is_healthy,
             Err(error) => {
-                way_back::go_back(draft, operation, change, &error);
+                way_back::go_back(draft, operation, change, &error.text);
                 way_back::record_failure(draft, operation, change, Some(&*service), &error);
-                change.error = Some(format!("rolled back for {}: {error}", service.spec.name));
+                let error = watch::rolled_back_for(&service, error);
+                change.error = Some(operation.status.mentions.record(error));
                 return Next::Phase(Phase::RollingBack, None);
             }
         }
@@ -82,6 +84,9 @@ pub(super) fn await_rollback(
     }
     Err(Failure::new(
         FailureKind::Unhealthy,
-        change.error.clone().unwrap_or_default(),
+        operation
+            .status
+            .mentions
+            .notice(change.error.as_deref().unwrap_or_default()),
     ))
 }

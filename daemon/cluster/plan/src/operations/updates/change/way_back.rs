@@ -9,7 +9,7 @@ use crate::operations::add_note;
 use crate::orchestrator::update::bump_version;
 use crate::review::closed;
 use management::{AppChange, AppImage, ChangedService, Operation, OperationSpec};
-use model::{AppFailure, AppSnapshot, Meta, PortConfig, Reference, Service, ServiceSpec};
+use model::{AppFailure, AppSnapshot, Meta, Notice, PortConfig, Reference, Service, ServiceSpec};
 use spec::{is_confined, routes_of, touches_tasks};
 use state::{Table, View};
 use std::collections::BTreeSet;
@@ -242,7 +242,7 @@ pub(super) fn record_failure(
     operation: &Operation,
     change: &AppChange,
     culprit: Option<&Service>,
-    error: &str,
+    error: &Notice,
 ) {
     let (OperationSpec::UpdateApp(spec), Some(progress)) = (&operation.spec, &operation.status.app) else {
         return;
@@ -253,7 +253,8 @@ pub(super) fn record_failure(
     let mut failure = AppFailure {
         digest: digest.to_owned(),
         at: draft.now,
-        error: record::shortened(error),
+        error: record::shortened(&error.text),
+        mentions: error.mentions.clone(),
         snapshots: progress.snapshots.clone(),
     };
     let services = services_of(draft, &change.app);
