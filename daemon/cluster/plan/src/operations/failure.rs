@@ -22,7 +22,7 @@ impl Failure {
         }
     }
 
-    pub fn timeout(message: impl Into<String>) -> Self {
+    pub fn timeout(message: impl Into<Notice>) -> Self {
         Self::new(FailureKind::Timeout, message)
     }
 

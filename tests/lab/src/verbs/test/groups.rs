@@ -32,7 +32,7 @@ pub const STORIES: &[Piece] = &[
     piece("stories-1", 12, &[&BUILD], OtherStories("hash:1/4")),
     piece("stories-2", 15, &[&BUILD], OtherStories("hash:2/4")),
     piece("stories-3", 16, &[&BUILD], OtherStories("hash:3/4")),
-    piece("stories-4", 19, &[&BUILD], OtherStories("hash:4/4")),
+    piece("stories-4", 24, &[&BUILD], OtherStories("hash:4/4")),
 ];
 
 const UPGRADE: &[Piece] = &[piece(
