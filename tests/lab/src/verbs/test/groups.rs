@@ -77,7 +77,14 @@ const KERNEL: &[Piece] = &[
         "vm-stories",
         20,
         &[&VM_KERNEL, &VM_DAEMON],
-        Vm(&["tests/vm/run stories"]),
+        Vm(&["tests/vm/run stories -E 'not test(backup_moments::)'"]),
+    ),
+    // Twenty backups and restores on that kernel's one core.
+    piece(
+        "vm-moments",
+        20,
+        &[&VM_KERNEL, &VM_DAEMON],
+        Vm(&["tests/vm/run stories -E 'test(backup_moments::)'"]),
     ),
 ];
 
