@@ -18,6 +18,8 @@ use std::path::Path;
 const PROXIES: [u16; 2] = [8080, 8090];
 /// The requests that one visitor may have at one route.
 const SHARE: usize = 128;
+/// The uploads that begin at once. A larger burst can overflow the task's listen queue on a slow machine.
+const BATCH: usize = 64;
 
 /// Both programs pass a request on to its header `Target`. The header `Omit` names the forwarded headers to leave out.
 const CADDY: &str = "{
@@ -281,12 +283,11 @@ impl Home<'_> {
         on_switch(self.lab, &words("ip addr replace 203.0.113.1/24 dev lo"))?;
         let (proxy, other) = (SocketAddrV4::new(self.board.address(), port), self.lab.board(2));
         let target = SocketAddrV4::new(other.address(), 80);
-        let begin = |visitors: Vec<u8>| {
+        let begin = |first_claim: usize, visitors: Vec<u8>| {
             let upload = move |(claim, visitor)| begin_upload(visitor, claim, proxy, target);
             self.lab.on_switch(move || {
-                visitors
-                    .into_iter()
-                    .enumerate()
+                (first_claim..)
+                    .zip(visitors)
                     .map(upload)
                     .collect::<Result<Vec<_>>>()
             })
@@ -295,18 +296,26 @@ impl Home<'_> {
             self.lab
                 .wait_for(&format!("{count} connections to the task"), TIMEOUT, || {
                     let open = other.sh(&words("ss -Htn state established dport = :80")).ok()?;
-                    Ok((open.lines().count() == count).then_some(()))
+                    let open = open.lines().count();
+                    ensure!(open == count, "{open} are open, by the port {port}");
+                    Ok(Some(()))
                 })
         };
         arrived(0)?;
-        let mut uploads = begin(vec![100; SHARE])?;
-        arrived(SHARE)?;
+
+        let add = |uploads: &mut Vec<TcpStream>, visitors: Vec<u8>| {
+            visitors.chunks(BATCH).try_for_each(|batch| {
+                uploads.extend(begin(uploads.len(), batch.to_vec())?);
+                arrived(uploads.len())
+            })
+        };
+        let mut uploads = Vec::new();
+        add(&mut uploads, vec![100; SHARE])?;
         let another = curl(&format!(
             "--interface 203.0.113.100 -H Host:blog.example.test -H Target:{target} {proxy}"
         ));
         contains(&on_switch(self.lab, &words(&another))?, "503")?;
-        uploads.extend(begin((1..=30).cycle().take(300).collect())?);
-        arrived(uploads.len())?;
+        add(&mut uploads, (1..=30).cycle().take(300).collect())?;
         let from_lan = curl(&format!("-H Host:blog.example.test {target}"));
         contains(&on_switch(self.lab, &words(&from_lan))?, "200")?;
         for upload in &mut uploads {
