@@ -302,7 +302,8 @@ fn fails(lab: &Lab, manager: &Board, worker: &Board, disk: &Value) -> Result<()>
     self::disk(lab, worker, "in-use", &name)?;
     script(worker, &format!("mount -o remount,abort {path}/ || :"))?;
     condition(lab, manager, "disk-failing", true)?;
-    let rows = waits(lab, manager, &name)?;
+    // The last row's fsync may race with the abort of the journal, so only the rows before it count.
+    let rows = waits(lab, manager, &name)?.saturating_sub(1);
     lab.wait_for("the disk to be used again", TIMEOUT, || {
         command(manager, &format!("disk use {name}")).ok().map(Some)
     })?;
