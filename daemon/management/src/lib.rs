@@ -17,10 +17,12 @@ mod balance;
 pub mod catalog;
 pub mod compose;
 mod deployment;
+pub mod diagnosis;
 mod entrance;
 mod git;
 mod mention_table;
 mod operation;
+pub mod places;
 mod recovery_offer;
 mod restore_plan;
 mod review;
@@ -28,6 +30,7 @@ pub mod rollout;
 mod secret_names;
 mod unfinished_import;
 mod usage;
+mod version_contents;
 
 pub use app::*;
 pub use app_sleep::AppSleep;
@@ -44,6 +47,7 @@ pub use review::{Consequence, ConsequenceKind, Verdict};
 pub use secret_names::is_secret_name;
 pub use unfinished_import::UnfinishedImport;
 pub use usage::{BoardFigures, ClusterUsage, UsageOfApp, UsageOfBoard, UsageOfService};
+pub use version_contents::VersionContents;
 
 /// Compiles the JSON code of operations once, as [`model::json`] does for the other objects.
 #[doc(hidden)]

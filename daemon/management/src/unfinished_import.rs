@@ -1,5 +1,5 @@
 //! The record of an import that has not finished. Its volumes are incomplete copies, which the import may
-//! overwrite, so the leader lets no program mount them.
+//! overwrite, so the leader lets no program mount them, and refuses operations on them.
 //!
 //! The record is stored as the config `APP.import`, and an owner gives the import up by removing that config.
 

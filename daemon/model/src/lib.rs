@@ -114,9 +114,8 @@ pub use storage::volume_files::*;
 pub use backups::app_update::*;
 pub use backups::backup_key;
 pub use backups::backup_place::BackupPlace;
-pub use backups::held_snapshots::{HeldSnapshot, HeldSnapshots};
 pub use backups::keep::Keep;
-pub use backups::size_baselines::{SavedSize, SizeBaseline, SizeBaselines, SizedBackup};
+
 pub use backups::snapshot::*;
 
 pub use networking::discovery::{DiscoveryEntry, DiscoverySource};

@@ -6,6 +6,7 @@ use bramble_e2e::{TIMEOUT, bramble, contains, docker, script};
 use lab::{Board, Lab};
 use serde_json::{Value, json};
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use tempfile::TempDir;
 
 const PASSWORD: &str = "correct horse";
@@ -93,6 +94,9 @@ fn curl_plans_and_deploys_an_app() -> Result<()> {
     lab.part("the role", || the_deployment_has_only_the_users_role(user))?;
     lab.part("the board's files", || {
         the_file_reaches_no_file_of_the_board(user)
+    })?;
+    lab.part("a command without Compose", || {
+        the_board_reads_for_the_command(lab, user)
     })?;
     lab.part("bad input", || bad_input_is_refused(user))
 }
@@ -243,6 +247,39 @@ fn the_file_reaches_no_file_of_the_board(user: &User<'_>) -> Result<()> {
         );
     }
     Ok(())
+}
+
+fn the_board_reads_for_the_command(lab: &Lab, user: &User<'_>) -> Result<()> {
+    let project = &Project::new(lab, user.board)?;
+    project.write(
+        ".env",
+        "GREETING=from afar\nDB_PASSWORD=correct horse\nCOMPOSE_PROJECT_NAME=remote\n",
+    )?;
+    project.write("compose.yaml", &WEB.replace(", './logo.png:/logo.png:ro'", ""))?;
+    project.write("conf/motd.txt", "no Compose here\n")?;
+
+    // Debian 12 has Compose 1, which hides any other Compose of this machine here.
+    let old = user.folder.path().join("cli-plugins/docker-compose");
+    fs::create_dir(user.folder.path().join("cli-plugins"))?;
+    fs::write(&old, "#!/bin/sh\necho Usage: >&2\nexit 1\n")?;
+    fs::set_permissions(&old, fs::Permissions::from_mode(0o755))?;
+
+    let variables = format!("DOCKER_CONFIG={}", user.folder.path().display());
+    project.app_with(&variables, "deploy").ok()?;
+    let inside = project.inside("remote_web", "echo $GREETING; cat /motd.txt")?;
+    ensure!(inside == "from afar\nno Compose here", "{inside}");
+
+    let private = user.folder.path().join("private.env");
+    fs::write(&private, "FOUND=swordfish\n")?;
+    let file = format!(
+        "services:\n  web: {{image: alpine, env_file: {}}}\n",
+        private.display()
+    );
+    project.write("reader.yaml", &file)?;
+    let refusal = project
+        .app_with(&variables, "deploy reader --file reader.yaml")
+        .fails()?;
+    contains(&refusal, "an app has only its own files")
 }
 
 fn bad_input_is_refused(user: &User<'_>) -> Result<()> {

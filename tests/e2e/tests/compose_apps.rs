@@ -245,7 +245,7 @@ fn conflicts_and_failures_are_explained(shop: &Project<'_>) -> Result<()> {
     )?;
     contains(
         &shop.app("deploy other --file other.yaml").fails()?,
-        "other_a does not start: task: non-zero exit (3)",
+        "other_a does not start: The program exited with code 3. See bramble app logs other other_a",
     )?;
     shop.write(
         "other.yaml",

@@ -3,7 +3,7 @@
 use crate::Error;
 use crate::roles::Client;
 use async_trait::async_trait;
-use management::compose::{ComposePlan, ComposeProject};
+use management::compose::{ComposeInput, ComposeOutput, ComposePlan, ComposeProject};
 
 /// Plans and deploys compose files. Each call has only the rights of its `client`.
 #[async_trait]
@@ -13,4 +13,7 @@ pub trait Deployer: Send + Sync {
 
     /// Applies that plan, and returns it with the number of the app's version.
     async fn deploy(&self, client: Client, app: &str, project: ComposeProject) -> Result<ComposePlan, Error>;
+
+    /// Runs Compose's loader for a client that has none.
+    async fn load(&self, input: ComposeInput) -> Result<ComposeOutput, Error>;
 }

@@ -5,7 +5,7 @@ use crate::peers::{Target, calls};
 use crate::routes::restores::Knowledge;
 use crate::state::ApiState;
 use controlapi::restores::{ReportedVolume, RestoreInput};
-use model::settings::backup::HELD;
+use management::places::PlaceStatus;
 use model::{BackupPlace, Cluster, ClusterMark};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ pub(crate) async fn knowledge_for_restore(state: &ApiState) -> Result<Knowledge,
         operations: shared(peers.call(Target::Leader, calls::operations()).await?),
         places: secrets.keys().copied().collect(),
         held: first
-            .and_then(|secret| HELD.get(&secret.spec))
+            .map(|secret| PlaceStatus::of_labels(&secret.spec).held)
             .unwrap_or_default(),
         accepts_facts: false,
     };

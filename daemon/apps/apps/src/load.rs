@@ -3,10 +3,11 @@
 use crate::api::members;
 use crate::dotenv::{self, Format};
 use crate::env_files::{self, EnvFiles};
-use crate::loader::{Files, Loader, Output};
+use crate::loader::{Files, Loader};
 use crate::problem::{Field, Problem, Severity};
 use crate::source::{Content, Source, Value};
 use crate::{lift, lines, loader_errors, paths, secrets, text, variables};
+use management::compose::{ComposeOptions, ComposeOutput};
 use model::Hidden;
 use model::errdefs::Error;
 use serde_json::Value as Json;
@@ -46,10 +47,6 @@ pub(crate) struct Loaded {
     pub is_unknown: bool,
 }
 
-fn words(line: &str) -> Vec<String> {
-    line.split(' ').map(str::to_owned).collect()
-}
-
 /// Parses the loader's JSON, in which each dollar sign is doubled.
 fn parse(printed: &str) -> Result<Json, Error> {
     let parsed = serde_json::from_slice(printed.replace("$$", "$").as_bytes());
@@ -71,13 +68,16 @@ fn assignment(name: &str, value: &str) -> String {
 }
 
 /// Loads a project whose only service, `reader`, has this key.
-async fn read_service(loader: &Loader, key: &str, mut files: Files) -> Result<Output, Error> {
+async fn read_service(loader: &Loader, key: &str, mut files: Files) -> Result<ComposeOutput, Error> {
     let file = format!("services: {{reader: {{image: reader, {key}}}}}");
     files.push((MAIN_FILE.to_owned(), file.into_bytes()));
-    let args = words(&format!(
-        "--project-name reader --file {MAIN_FILE} config --format json"
-    ));
-    loader.run(files, &args).await
+
+    let options = ComposeOptions {
+        project: "reader".to_owned(),
+        compose_files: vec![MAIN_FILE.to_owned()],
+        ..ComposeOptions::default()
+    };
+    loader.run(files, &options).await
 }
 
 /// Turns the source's `.env` into variables; those that the source has already win.
@@ -235,31 +235,30 @@ async fn complete_binds(loader: &Loader, project: &mut Json) -> Result<(), Error
     Ok(())
 }
 
-fn arguments(app: &str, source: &Source, command: &str) -> Vec<String> {
-    let mut args = words(&format!(
-        "--project-name {app} --env-file {VARIABLES_FILE} --file {MAIN_FILE}"
-    ));
+fn options(app: &str, source: &Source) -> ComposeOptions {
     let overrides = source
         .files
         .keys()
         .filter(|path| path.starts_with(OVERRIDE_PREFIX));
-    args.extend(overrides.map(|path| format!("--file={path}")));
-    args.extend(
-        source
-            .profiles
-            .iter()
-            .map(|profile| format!("--profile={profile}")),
-    );
-    args.extend(words(command));
-    args
+
+    ComposeOptions {
+        project: app.to_owned(),
+        compose_files: [MAIN_FILE.to_owned()]
+            .into_iter()
+            .chain(overrides.cloned())
+            .collect(),
+        env_file: Some(VARIABLES_FILE.to_owned()),
+        profiles: source.profiles.iter().cloned().collect(),
+        lists_profiles: false,
+    }
 }
 
 pub(crate) async fn load(loader: &Loader, app: &str, source: &Source) -> Result<Loaded, Error> {
-    loader.admit(source).await?;
+    let loader = &loader.for_source(source);
     let (mut loaded, mut files) = (Loaded::default(), files(source));
-    let args = arguments(app, source, "config --format json");
+    let options = options(app, source);
     loop {
-        let output = loader.run(files.clone(), &args).await?;
+        let output = loader.run(files.clone(), &options).await?;
         loaded.unset = loader_errors::unset_variables(&output.errors)
             .map(str::to_owned)
             .collect();
@@ -301,10 +300,12 @@ pub(crate) async fn profiles(loader: &Loader, app: &str, source: &Source) -> Res
     if !texts.any(|text| text.contains("profiles")) {
         return Ok(Vec::new());
     }
-    loader.admit(source).await?;
-    let output = loader
-        .run(files(source), &arguments(app, source, "config --profiles"))
-        .await?;
+
+    let options = ComposeOptions {
+        lists_profiles: true,
+        ..options(app, source)
+    };
+    let output = loader.for_source(source).run(files(source), &options).await?;
     Ok(output
         .printed
         .unwrap_or_default()

@@ -1,6 +1,12 @@
 //! Runs Compose's own loader, `docker compose config`, in a folder that has nothing but an app's files.
+//!
+//! A client whose computer can't run the loader has a board run it.
+
+mod options;
 
 use crate::{Source, paths};
+use client::ApiClient;
+use management::compose::{ComposeInput, ComposeOptions, ComposeOutput};
 use model::errdefs::Error;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -27,8 +33,8 @@ const PLUGIN_FOLDERS: [&str; 4] = [
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Most output that is read, in bytes. The loader is stopped after that.
 const MAX_OUTPUT: u64 = 2 << 20;
-const NOT_INSTALLED: &str = "Reading a compose file needs Docker Compose 2 on this machine: install the package docker-compose of Debian 13, \
-     or Docker's docker-compose-plugin.";
+const NOT_INSTALLED: &str = "Reading a compose file needs Docker Compose 2 on this machine or, for the command, boards of \
+     this release: install the package docker-compose of Debian 13, or Docker's docker-compose-plugin.";
 const NOT_CONFINED: &str = "A compose file from a store or from Git could read your files, as this machine allows you no namespaces to confine \
      Docker Compose. Use the web page, or run the command as root on a board.";
 
@@ -43,18 +49,14 @@ pub struct Loader {
     lacks_confinement: bool,
     program: Option<PathBuf>,
     turn: Arc<Semaphore>,
+    /// The board that stands in for this machine.
+    board: Option<ApiClient>,
+    /// True if this machine must not read the files.
+    needs_board: bool,
 }
 
 /// Files by their relative paths.
 pub(crate) type Files = Vec<(String, Vec<u8>)>;
-
-/// The result of a run. Paths are relative again.
-#[derive(Default)]
-pub(crate) struct Output {
-    /// The standard output, if the loader has succeeded.
-    pub printed: Option<String>,
-    pub errors: String,
-}
 
 impl Loader {
     /// A loader that runs without privileges, without network, with limited memory, and in a root without this machine's files. Needs root.
@@ -74,11 +76,13 @@ impl Loader {
             lacks_confinement: false,
             program: None,
             turn: Arc::new(Semaphore::new(1)),
+            board: None,
+            needs_board: false,
         }
     }
 
     /// A confined loader where this process may create namespaces, as root or in a user namespace. Elsewhere, an unconfined one that
-    /// refuses the files of stores and Git repositories.
+    /// does not read the files of stores and Git repositories.
     pub async fn confined_if_possible() -> Self {
         let probe = Command::new("unshare")
             .args(["--mount", "--net", "true"])
@@ -100,24 +104,32 @@ impl Loader {
         }
         confined.is_rootless = true;
         // Some systems allow user namespaces, but no mounts in them.
-        let trial = Box::pin(confined.run(Files::new(), &["version".to_owned()])).await;
-        if trial.is_ok_and(|output| output.printed.is_some()) {
+        let trial = Box::pin(confined.run_here(Files::new(), &["version".to_owned()])).await;
+        if trial.is_ok_and(|output| output.is_some_and(|output| output.printed.is_some())) {
             confined
         } else {
             fallback
         }
     }
 
-    /// Refuses a stranger's source if the loader could not be confined.
-    pub(crate) async fn admit(&self, source: &Source) -> Result<(), Error> {
+    /// The same loader, which asks this board if this machine has no Compose 2, or can't confine it.
+    #[must_use]
+    pub fn or_board(self, board: &ApiClient) -> Self {
+        Self {
+            board: Some(board.clone()),
+            ..self
+        }
+    }
+
+    /// The loader for a source. A stranger's source is never read without confinement.
+    pub(crate) fn for_source(&self, source: &Source) -> Self {
         let is_from_store = source.origin.as_ref().is_some_and(|origin| origin.contains('/'));
         let is_trusted = !is_from_store && crate::git::commit_of(source).is_none();
-        if is_trusted || !self.lacks_confinement {
-            return Ok(());
+
+        Self {
+            needs_board: self.lacks_confinement && !is_trusted,
+            ..self.clone()
         }
-        let program = tokio::task::spawn_blocking(|| Self::unconfined().find()).await;
-        let reason = program.ok().flatten().map_or(NOT_INSTALLED, |_| NOT_CONFINED);
-        Err(Error::Unimplemented(reason.to_owned()))
     }
 
     /// The same loader with this `docker-compose`, instead of the one that is installed.
@@ -129,7 +141,43 @@ impl Loader {
         }
     }
 
-    pub(crate) async fn run(&self, files: Files, args: &[String]) -> Result<Output, Error> {
+    /// Runs the loader for a client that has no Compose.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if a file or an option is invalid; else if the loader can't be run.
+    pub async fn run_for_client(&self, input: &ComposeInput) -> Result<ComposeOutput, Error> {
+        let files = options::decode(input)?;
+        Box::pin(self.run(files, &input.options)).await
+    }
+
+    pub(crate) async fn run(&self, files: Files, options: &ComposeOptions) -> Result<ComposeOutput, Error> {
+        if !self.needs_board
+            && let Some(output) = Box::pin(self.run_here(files.clone(), &options::arguments(options))).await?
+        {
+            return Ok(output);
+        }
+
+        if let Some(board) = &self.board {
+            let input = options::encode(files, options);
+            match Box::pin(board.call(management::api::load_compose(&input))).await {
+                // The previous release lacks the route, and tells only administrators so.
+                Err(error) if matches!(error.status(), 403 | 404) => {}
+                output => return output,
+            }
+        }
+
+        let program = tokio::task::spawn_blocking(|| Self::unconfined().find()).await;
+        let is_installed = program.is_ok_and(|program| program.is_some());
+        let reason = if self.needs_board && is_installed {
+            NOT_CONFINED
+        } else {
+            NOT_INSTALLED
+        };
+        Err(Error::Unimplemented(reason.to_owned()))
+    }
+
+    /// None if this machine has no Compose 2.
+    async fn run_here(&self, files: Files, args: &[String]) -> Result<Option<ComposeOutput>, Error> {
         let failed = |error: std::io::Error| Error::Internal(format!("running Docker Compose: {error}"));
         let turn = tokio::time::timeout(TIMEOUT, self.turn.acquire()).await;
         let _turn = turn.map_err(|_| {
@@ -139,7 +187,10 @@ impl Loader {
         let prepared =
             tokio::task::spawn_blocking(move || this.prepare(&files).map(|folder| (folder, this.find())));
         let (folder, program) = prepared.await.map_err(Error::internal)?.map_err(failed)?;
-        let program = program.ok_or_else(|| Error::Unimplemented(NOT_INSTALLED.to_owned()))?;
+        let Some(program) = program else {
+            return Ok(None);
+        };
+
         let (mut command, root) = self.command(folder.path(), &program);
         let mut child = command.args(args).spawn().map_err(failed)?;
         let (output, errors) = (read(child.stdout.take()), read(child.stderr.take()));
@@ -148,26 +199,26 @@ impl Loader {
         tokio::task::spawn_blocking(move || drop(folder))
             .await
             .map_err(Error::internal)?;
-        let too_much = || Output {
+        let too_much = || ComposeOutput {
             printed: None,
             errors: "Reading this file takes too much time or memory.".to_owned(),
         };
         let Ok((printed, errors, status)) = ended else {
-            return Ok(too_much());
+            return Ok(Some(too_much()));
         };
         let status = status.map_err(failed)?;
         // Go reports running out of memory with pages of stack traces.
         if status.code().is_none() || printed.len() as u64 == MAX_OUTPUT || errors.contains("fatal error: ") {
-            return Ok(too_much());
+            return Ok(Some(too_much()));
         }
         // Compose 1 answers unknown options with its help.
         if !status.success() && errors.contains("Usage:") {
-            return Err(Error::Unimplemented(NOT_INSTALLED.to_owned()));
+            return Ok(None);
         }
-        Ok(Output {
+        Ok(Some(ComposeOutput {
             printed: status.success().then(|| paths::as_written(&root, &printed)),
             errors: paths::as_written(&root, &errors),
-        })
+        }))
     }
 
     fn find(&self) -> Option<PathBuf> {
@@ -258,8 +309,8 @@ mod tests {
     use super::*;
     use crate::upstream::Base;
 
-    #[tokio::test]
-    async fn without_confinement_no_file_of_a_stranger_is_read() {
+    #[test]
+    fn without_confinement_no_file_of_a_stranger_is_read() {
         let loader = Loader {
             lacks_confinement: true,
             ..Loader::unconfined()
@@ -274,7 +325,7 @@ mod tests {
                 base,
                 ..Source::default()
             };
-            assert_eq!(loader.admit(&source).await.is_ok(), is_read, "{origin:?}");
+            assert_eq!(loader.for_source(&source).needs_board, !is_read, "{origin:?}");
         }
     }
 }

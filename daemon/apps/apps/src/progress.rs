@@ -3,6 +3,7 @@
 use crate::api;
 use crate::versions::versions;
 use client::ApiClient;
+use management::diagnosis::Diagnosis;
 use model::errdefs::Error;
 use model::{RestartCondition, STACK_LABEL, Service, Task, TaskState, Timestamp, UpdateState};
 use spec::LabelOptions;
@@ -18,8 +19,19 @@ pub struct Waiting {
     pub service: String,
     /// The error of its last task, or else the state of its newest.
     pub reason: String,
+    /// The cause of that error; none if the service only waits.
+    pub diagnosis: Option<Diagnosis>,
     /// True if waiting longer is unlikely to help.
     pub has_failed: bool,
+}
+
+impl Waiting {
+    /// The diagnosis, or else the reason.
+    pub fn text(&self) -> &str {
+        self.diagnosis
+            .as_ref()
+            .map_or(&self.reason, |diagnosis| &diagnosis.notice.text)
+    }
 }
 
 /// The services of an app that don't run as their specs say.
@@ -84,10 +96,11 @@ async fn of_app(
 /// Failures before `since` don't count.
 fn of_service(service: &Service, tasks: &[Task], since: Timestamp) -> Option<Waiting> {
     let (spec, template) = (&service.spec, &service.spec.task_template);
-    let waiting = |reason, has_failed| {
+    let waiting = |task: Option<&Task>, otherwise: &str, has_failed| {
         Some(Waiting {
             service: spec.name.clone(),
-            reason,
+            reason: task.map_or_else(|| otherwise.to_owned(), reason),
+            diagnosis: task.and_then(|task| Diagnosis::of(task, &[])),
             has_failed,
         })
     };
@@ -96,7 +109,7 @@ fn of_service(service: &Service, tasks: &[Task], since: Timestamp) -> Option<Wai
     let is_failed = |task: &&Task| {
         task.meta.created_at >= since && matches!(task.status.state, TaskState::Failed | TaskState::Rejected)
     };
-    let errors: Vec<String> = tasks.iter().copied().filter(is_failed).map(reason).collect();
+    let failed: Vec<&Task> = tasks.iter().copied().filter(is_failed).collect();
     let update = service
         .update_status
         .as_ref()
@@ -104,7 +117,7 @@ fn of_service(service: &Service, tasks: &[Task], since: Timestamp) -> Option<Wai
     if let Some(update) =
         update.filter(|update| !matches!(update.state, UpdateState::Updating | UpdateState::Completed))
     {
-        return waiting(errors.first().unwrap_or(&update.message).clone(), true);
+        return waiting(failed.first().copied(), &update.message, true);
     }
     tasks.retain(|task| {
         task.spec.container_spec == template.container_spec && task.spec.resources == template.resources
@@ -132,9 +145,12 @@ fn of_service(service: &Service, tasks: &[Task], since: Timestamp) -> Option<Wai
         return None;
     }
     let has_failed =
-        errors.len() >= MAX_FAILURES || condition == RestartCondition::None && !errors.is_empty();
-    let reason = errors.into_iter().next().or(tasks.first().copied().map(reason));
-    waiting(reason.unwrap_or_else(|| "no task yet".to_owned()), has_failed)
+        failed.len() >= MAX_FAILURES || condition == RestartCondition::None && !failed.is_empty();
+    waiting(
+        failed.first().or(tasks.first()).copied(),
+        "no task yet",
+        has_failed,
+    )
 }
 
 fn reason(task: &Task) -> String {

@@ -117,7 +117,7 @@ pub(crate) struct Record {
 }
 
 /// The data of a version's config. Earlier releases read it as a source. The leader reads the names of its
-/// secrets (`controlapi::version_retention`).
+/// secrets ([`management::VersionContents`]).
 #[derive(Serialize, Deserialize)]
 struct Stored {
     #[serde(flatten)]
@@ -350,6 +350,40 @@ mod tests {
         assert_eq!(answer(Some("a"), "old", None), plain(""));
         assert_eq!(answer(Some("a"), "", Some("new")), plain(""));
         assert_eq!(answer(None, "chess", None), plain("chess"));
+    }
+
+    #[test]
+    fn the_leader_finds_the_secrets_images_and_places_of_a_version() {
+        let secret_file = crate::File {
+            content: crate::Content::Kept("a.key".to_owned()),
+            executable: false,
+        };
+        let source = Source {
+            variables: [
+                ("PASSWORD".to_owned(), Value::Kept("a.password".to_owned())),
+                ("USER".to_owned(), Value::Plain("ann".to_owned())),
+            ]
+            .into(),
+            files: [
+                ("key".to_owned(), secret_file),
+                ("motd".to_owned(), crate::File::new("hello")),
+            ]
+            .into(),
+            ..Source::default()
+        };
+        let places = DataPlaces::from([("/data".to_owned(), "a_db".to_owned())]);
+        let record = Record {
+            replaced_images: [("web".to_owned(), Pinned::default())].into(),
+            data: [("web".to_owned(), places)].into(),
+            project: Some(StoredProject::default()),
+        };
+
+        let config = serde_json::from_value(spec("a", 1, &source, record.clone()).unwrap()).unwrap();
+        let contents = management::VersionContents::of_config(&config).unwrap();
+
+        assert_eq!(Vec::from_iter(contents.secrets()), ["a.password", "a.key"]);
+        assert!(contents.has_replaced_images());
+        assert_eq!(contents.into_data_places(), record.data);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use axum::Router;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use client::ApiClient;
-use management::compose::{ComposePlan, ComposeProject};
+use management::compose::{ComposeInput, ComposeOutput, ComposePlan, ComposeProject};
 use model::errdefs::Error;
 use server::Deployer;
 use server::roles::Client;
@@ -91,6 +91,11 @@ impl Deployer for Uploads {
             version: Some(version),
             ..plan_of(&check)
         })
+    }
+
+    async fn load(&self, input: ComposeInput) -> Result<ComposeOutput, Error> {
+        let _slot = self.take_slot()?;
+        self.loader.run_for_client(&input).await
     }
 }
 

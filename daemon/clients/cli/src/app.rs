@@ -10,6 +10,7 @@ mod import;
 mod install;
 mod json;
 mod manage;
+mod remedy;
 mod report;
 mod rollout;
 mod upgrade;

@@ -2,11 +2,11 @@
 
 use crate::conditions;
 use crate::names::Names;
-use crate::refusal::readable;
 use client::ApiClient;
 use futures::future::join_all;
 use management::Operation;
 use management::api;
+use management::diagnosis::readable;
 use model::errdefs::Error;
 use model::https::HttpsStatus;
 use model::{

@@ -21,7 +21,6 @@ mod conditions;
 mod consent;
 mod credentials;
 mod downloads;
-mod failure;
 mod files;
 mod form;
 mod guard;
@@ -50,6 +49,7 @@ mod start;
 mod tasks;
 mod update;
 mod view;
+mod waits;
 mod whereabouts;
 
 pub use access::Settings;

@@ -4,8 +4,8 @@
 //! "not yet" never looks like "none".
 
 use crate::lookups::Query;
-use crate::refusal::readable;
 use crate::view::{View, unavailable};
+use management::diagnosis::readable;
 use maud::{Markup, PreEscaped, html};
 use model::errdefs::Error;
 use std::cell::RefCell;

@@ -2,8 +2,8 @@
 
 use axum::http::StatusCode;
 use axum::response::{AppendHeaders, IntoResponse, Response};
-use model::errdefs::Error;
-use model::errdefs::{Reason, without_grpc_prefixes};
+use management::diagnosis::readable;
+use model::errdefs::{Error, Reason};
 
 /// The response header with the name of the form field at which the script shows the error.
 const FIELD_HEADER: &str = "bramble-field";
@@ -77,40 +77,9 @@ impl IntoResponse for Refusal {
     }
 }
 
-/// A message without gRPC's prefixes and a registry's error code, and with advice if the reason calls for some.
-pub(crate) fn readable(text: String, reason: Option<Reason>) -> String {
-    let text = without_grpc_prefixes(text);
-    let text = text.trim_end_matches(": manifest unknown: manifest unknown");
-    match reason {
-        Some(Reason::UnsupportedPlatform) => {
-            format!(
-                "{text}. The image is not made for the boards' processors: a Raspberry Pi needs one for arm64."
-            )
-        }
-        _ => text.to_owned(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn codes_for_programmers_are_removed() {
-        for (text, shown) in [
-            (
-                "rpc error: code = InvalidArgument desc = port '80' is taken",
-                "port '80' is taken",
-            ),
-            ("rpc error: code = A", "rpc error: code = A"),
-            (
-                "manifest for nginx:9 not found: manifest unknown: manifest unknown",
-                "manifest for nginx:9 not found",
-            ),
-        ] {
-            assert_eq!(readable(text.to_owned(), None), shown);
-        }
-    }
 
     #[test]
     fn the_reason_chooses_the_field_and_the_message_does_not() {

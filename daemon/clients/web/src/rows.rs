@@ -3,14 +3,15 @@
 use crate::addresses;
 use crate::boards::Level;
 use crate::cluster::{ClusterState, Container, ContainerPort};
-use crate::failure::{self, Remedy};
 use crate::order;
+use crate::waits;
+use management::diagnosis::{Diagnosis, TaskRemedy, short_image};
 use management::{OperationState, Phase};
 use model::errdefs::Reason;
 use model::https::RouteStatus;
 use model::{
-    ConditionKind, Node, Notice, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, StartWait,
-    Task, TaskState, Timestamp, UpdateState,
+    ConditionKind, Node, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, StartWait, Task,
+    TaskState, Timestamp, UpdateState,
 };
 use spec::{LabelOptions, ServicePage};
 use std::collections::BTreeSet;
@@ -49,7 +50,7 @@ pub(crate) struct Row {
     /// The part of its image that has arrived, and the whole.
     pub download: Option<model::Download>,
     /// The next step, if it fails. The last note is the cause then.
-    pub remedy: Option<Remedy>,
+    pub remedy: Option<TaskRemedy>,
 }
 
 /// A published port.
@@ -87,19 +88,19 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
         let wait = tasks.iter().find_map(|task| start_wait(state, task, now));
         if running.is_empty() && is_half_restored(state, service) {
             (level, text) = (Level::Bad, "half restored".to_owned());
-        } else if let Some((cause, step)) = last_failure(state, &tasks, now) {
-            (level, remedy) = (Level::Bad, Some(step));
-            notes.push(state.names.say(&cause));
+        } else if let Some(failure) = last_failure(state, &tasks, now) {
+            (level, remedy) = (Level::Bad, Some(failure.remedy));
+            notes.push(state.names.say(&failure.notice));
         } else if wait.is_some() || tasks.iter().any(|task| is_starting(task)) {
             level = Level::Quiet;
-            let (note, numbers) = tasks.iter().find_map(|task| failure::preparation(task)).unzip();
+            let (note, numbers) = tasks.iter().find_map(|task| waits::preparation(task)).unzip();
             let wait = wait.map(|wait| format!("Starting: {}.", state.names.say(&wait.notice())));
             notes.extend(note.or(wait));
             download = numbers.flatten();
             if running.is_empty() {
                 STARTING.clone_into(&mut text);
             }
-        } else if let Some(stalled) = tasks.iter().find_map(|task| failure::wait(task)) {
+        } else if let Some(stalled) = tasks.iter().find_map(|task| waits::wait(task)) {
             notes.push(stalled);
         } else if update_level == Some(Level::Quiet) {
             // Between the end of one task and the start of the next.
@@ -147,22 +148,22 @@ fn is_half_restored(state: &ClusterState, service: &Service) -> bool {
 }
 
 /// The cause of the newest recent failure, with the time of the next try. `tasks`: the oldest first.
-fn last_failure(state: &ClusterState, tasks: &[&Task], now: Timestamp) -> Option<(Notice, Remedy)> {
+fn last_failure(state: &ClusterState, tasks: &[&Task], now: Timestamp) -> Option<Diagnosis> {
     // The next run of a job may be a day away.
     let recent = |task: &&&Task| {
         let age = now.as_second() - task.status.timestamp.as_second();
         task.is_wanted() || task.is_job() || age < RECENT
     };
-    let (mut cause, remedy) = tasks
+    let mut failure = tasks
         .iter()
         .rev()
         .filter(recent)
         .filter(|task| start_wait(state, task, now).is_none())
-        .find_map(|task| failure::cause(task, &state.conditions))?;
-    if let Some(next) = failure::next_try(tasks, now) {
-        cause = cause.and(" ").and(next);
+        .find_map(|task| Diagnosis::of(task, &state.conditions))?;
+    if let Some(next) = waits::next_try(tasks, now) {
+        failure.notice = failure.notice.and(" ").and(next);
     }
-    Some((cause, remedy))
+    Some(failure)
 }
 
 fn routes(state: &ClusterState, host: &str, is_own: impl Fn(&RouteStatus) -> bool) -> Vec<(String, String)> {
@@ -191,7 +192,7 @@ pub(crate) fn start_wait<'a>(state: &ClusterState, task: &'a Task, now: Timestam
             .any(|one| one.kind == ConditionKind::TasksFailing && one.subject.id == task.service_id.as_str())
     };
     StartWait::of(task, &task.status, now)
-        .filter(|wait| !(matches!(wait, StartWait::Service(_)) && is_failing()))
+        .filter(|wait| !(matches!(wait, StartWait::Service(_) | StartWait::UnnamedService) && is_failing()))
         .or(awaits_volume.then_some(StartWait::Volume))
 }
 
@@ -448,13 +449,6 @@ pub(crate) fn in_url(host: &str) -> String {
         Ok(address) => format!("[{address}]"),
         Err(_) => host.to_owned(),
     }
-}
-
-/// An image name without its digest and without the default registry.
-pub(crate) fn short_image(image: &str) -> String {
-    let name = image.split('@').next().unwrap_or(image);
-    let name = name.strip_prefix("docker.io/").unwrap_or(name);
-    name.strip_prefix("library/").unwrap_or(name).to_owned()
 }
 
 fn named(boards: &BTreeSet<&str>) -> String {

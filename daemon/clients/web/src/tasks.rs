@@ -2,8 +2,8 @@
 
 use crate::boards::Level;
 use crate::cluster::ClusterState;
-use crate::failure;
 use crate::rows::{ago, board_of, lasting, start_wait};
+use management::diagnosis::Diagnosis;
 use model::{NodeState, Task, TaskState, Timestamp};
 use std::cmp::Reverse;
 
@@ -54,11 +54,11 @@ fn row(state: &ClusterState, task: &Task, now: Timestamp) -> TaskRow {
         level,
         state: match (
             start_wait(state, task, now),
-            failure::cause(task, &state.conditions),
+            Diagnosis::of(task, &state.conditions),
         ) {
             _ if is_offline => "board offline".to_owned(),
             (Some(wait), _) => state.names.say(&wait.notice()),
-            (None, Some((cause, _))) => state.names.say(&cause),
+            (None, Some(failure)) => state.names.say(&failure.notice),
             (None, None) => status.state.to_string(),
         },
         place: board.unwrap_or_default(),

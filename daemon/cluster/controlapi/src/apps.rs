@@ -113,16 +113,10 @@ pub fn protected_snapshots(view: &View) -> Vec<String> {
     let anonymous = view.apps().flat_map(|app| &app.anonymous_backups);
     let last = anonymous.flat_map(|volume| [&volume.last_backup, &volume.second_backup]);
     all.extend(last.flatten().map(|backup| backup.snapshot.clone()));
-    let first = view.backup_place(model::BackupPlace::First);
-    let held = first.and_then(|secret| model::settings::backup::HELD.get(&secret.spec));
-    all.extend(
-        held.unwrap_or_default()
-            .0
-            .into_iter()
-            .map(|one| one.backup.snapshot),
-    );
-    let baselines = first.and_then(|secret| model::settings::backup::BASELINES.get(&secret.spec));
-    for baseline in baselines.unwrap_or_default().0 {
+
+    let first = view.place_status(model::BackupPlace::First);
+    all.extend(first.held.0.iter().map(|held| held.backup.snapshot.clone()));
+    for baseline in &first.baselines.0 {
         all.extend(baseline.backups().map(|one| one.snapshot.clone()));
     }
     for operation in view.operations().filter(|one| !one.status.state.has_ended()) {

@@ -1,10 +1,11 @@
 //! The places of backups. A place's key and its settings change in one transaction, so no failure leaves the cluster without them.
 
 use crate::secrets_configs;
+use management::places::{HoldRelease, PlaceStatus};
 use model::errdefs::Error;
 use model::settings::Labelled as _;
-use model::settings::backup::{APPEND_ONLY, DAMAGED, FOREIGN, ID, REPOSITORY, UNREPAIRED};
-use model::{BackupPlace, Secret, SecretSpec, Timestamp};
+use model::settings::backup::{ID, REPOSITORY};
+use model::{BackupPlace, Secret, SecretSpec, Timestamp, Version};
 use state::{Format, Transaction, View};
 
 /// Sets the place whose secret has the spec's name, and keeps its schedule. `id`: for the secret, if the place is new.
@@ -34,18 +35,48 @@ pub fn set(view: &View, id: &str, spec: SecretSpec, now: Timestamp) -> Result<Tr
             .extend(secrets_configs::create::<Secret>(view, id, spec, now)?.changes);
         return Ok(transaction);
     };
-    let mut new = old.clone();
-    FOREIGN.set(&mut new.spec, None);
+
+    // What was known of the old location and repository says nothing about the new ones.
+    let mut new = view.with_status_labels(old);
     ID.set(&mut new.spec, None);
-    APPEND_ONLY.set(&mut new.spec, None);
-    if !has_repository(&old) {
-        DAMAGED.set(&mut new.spec, None);
-        UNREPAIRED.set(&mut new.spec, None);
-    }
+    PlaceStatus::edit_labels(&mut new.spec, |status| {
+        status.foreign_backup = None;
+        status.is_append_only = false;
+        if !has_repository(&old) {
+            status.damage = None;
+            status.is_unrepaired = false;
+        }
+    });
+
     new.spec.labels_mut().extend(wanted.clone());
-    (new.spec.data, new.meta.updated_at) = (spec.data, now);
-    transaction.update(new);
+    new.spec.data = spec.data;
+    new.meta.updated_at = now;
+    transaction.changes.extend(view.update_from_labels(new).changes);
     Ok(transaction)
+}
+
+/// Ends holds, unless the first place has changed since the version at which the user has seen them.
+pub(crate) fn release(
+    view: &View,
+    seen: Version,
+    wish: &HoldRelease,
+    now: Timestamp,
+) -> Result<Transaction, Error> {
+    let missing = || Error::NotFound(BackupPlace::First.missing().to_owned());
+    let mut secret = view.backup_place(BackupPlace::First).ok_or_else(missing)?.clone();
+    if secret.meta.version != seen {
+        return Err(Error::out_of_sequence());
+    }
+
+    let old = view.place_status(BackupPlace::First);
+    let mut new = PlaceStatus::clone(&old);
+    new.release(wish);
+    if new == *old {
+        return Ok(Transaction::new());
+    }
+
+    secret.meta.updated_at = now;
+    Ok(view.update_place(secret, new, false))
 }
 
 fn check_second(view: &View, has_repository: &dyn Fn(&&Secret) -> bool) -> Result<(), Error> {
@@ -86,7 +117,7 @@ mod tests {
             (REPOSITORY.label, "a:/usb"),
             (ID.label, "1"),
             (SCHEDULE.label, "0 3 * * *"),
-            (DAMAGED.label, "a pack"),
+            ("bramble.backup.damaged", "a pack"),
         ];
         let nas = [(REPOSITORY.label, "sftp:nas:/"), (ID.label, "2")];
         with(&View::default(), BackupPlace::Second, &nas, "two").unwrap_err();
@@ -96,9 +127,10 @@ mod tests {
         let view = with(&view, BackupPlace::First, &nas, "two").unwrap();
         let first = view.backup_place(BackupPlace::First).unwrap();
         assert_eq!(
-            [ID, SCHEDULE, DAMAGED].map(|setting| setting.get(&first.spec)),
-            [Some("2".to_owned()), Some("0 3 * * *".to_owned()), None]
+            [ID, SCHEDULE].map(|setting| setting.get(&first.spec)),
+            [Some("2".to_owned()), Some("0 3 * * *".to_owned())]
         );
+        assert_eq!(view.place_status(BackupPlace::First).damage, None);
         assert_eq!(key_and_access(&first.spec).unwrap().0, "two");
         assert_eq!(view.backup_place(BackupPlace::Second), None);
     }

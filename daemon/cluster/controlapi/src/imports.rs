@@ -32,10 +32,7 @@ fn check_mounts(view: &View, service: &Service) -> Result<(), Error> {
     let is_new = |name: &&str| old.is_none_or(|old| !old.spec.task_template.mounts_volume(name));
 
     for volume in service.spec.task_template.volumes().filter(is_new) {
-        let mut imports = view
-            .configs()
-            .filter_map(|config| UnfinishedImport::of_config(&config.spec));
-        if let Some(import) = imports.find(|import| import.volumes.contains(volume)) {
+        if let Some(import) = view.import_of_volume(volume) {
             return Err(Error::Conflict(import.refusal(volume)));
         }
     }
@@ -44,6 +41,14 @@ fn check_mounts(view: &View, service: &Service) -> Result<(), Error> {
 
 fn check_unused(view: &View, import: &UnfinishedImport) -> Result<(), Error> {
     for volume in &import.volumes {
+        if let Some(operation) = view.operations().find(|operation| operation.locks(volume)) {
+            return Err(Error::Conflict(format!(
+                "the import of {} would overwrite the volume {volume}, which is in use by the operation \"{}\": \
+                 wait for it (bramble operation follow {}), or cancel it",
+                import.app, operation.title, operation.id
+            )));
+        }
+
         let users = view.users_of_volume(volume);
         let users: Vec<String> = users.map(|user| user.spec.name.clone()).collect();
 

@@ -94,7 +94,7 @@ impl PublicView {
     /// All secrets, without their data.
     pub fn secrets(&self) -> Vec<Arc<Secret>> {
         let redacted = self.0.view.secrets().map(|secret| {
-            let mut secret = (**secret).clone();
+            let mut secret = self.0.view.with_status_labels(secret);
             secret.spec.data = None;
             Arc::new(secret)
         });
@@ -248,7 +248,8 @@ impl PublicView {
 
     /// The secret that holds the backup repository's key, with its data.
     pub fn reveal_backup_secret(&self, place: model::BackupPlace) -> Option<Secret> {
-        self.0.view.backup_place(place).cloned()
+        let view = &self.0.view;
+        Some(view.with_status_labels(view.backup_place(place)?))
     }
 }
 

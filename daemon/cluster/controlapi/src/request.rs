@@ -18,6 +18,7 @@ use crate::{
     access, apps, cluster, image_names, key_rotation, local_volumes, networks, nodes, operations,
     registry_logins, releases, services, standalone, versions, volumes,
 };
+use management::places::HoldRelease;
 use management::{AppWish, OperationSpec};
 use model::errdefs::Error;
 use model::{
@@ -71,6 +72,8 @@ pub enum Request {
     Secret(String, Edit<SecretSpec>),
     /// Sets a place of backups; the id is for its secret, if the place is new.
     SetBackupPlace(String, Box<SecretSpec>),
+    /// Lets held snapshots expire. The version is that of the first place's secret.
+    ReleaseHolds(Version, HoldRelease),
     /// Sets the login to a registry; the id is for its secret, if the login is new.
     SetRegistryLogin(String, Box<SecretSpec>),
     /// Changes the app store with this name.
@@ -239,6 +242,7 @@ impl Request {
             Self::SetRegistryLogin(id, spec) => registry_logins::set(view, &id, *spec, now),
             Self::Secret(id, edit) => edit.decide::<Secret>(view, &id, now),
             Self::SetBackupPlace(id, spec) => crate::backup_places::set(view, &id, *spec, now),
+            Self::ReleaseHolds(seen, wish) => crate::backup_places::release(view, seen, &wish, now),
             Self::Config(id, edit, role) => {
                 versions::check_edit(view, &id, &edit, role)?;
                 edit.decide::<Config>(view, &id, now)
@@ -306,6 +310,7 @@ impl Request {
             | Self::DismissAppFailure(_)
             | Self::RemoveNetwork(_)
             | Self::Secret(..)
+            | Self::ReleaseHolds(..)
             | Self::Config(..)
             | Self::ChangeContainer(..)
             | Self::RemoveContainer { .. }

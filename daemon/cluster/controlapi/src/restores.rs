@@ -2,7 +2,6 @@
 
 use crate::ClusterView;
 use model::BackupPlace;
-use model::settings::backup::HELD;
 use state::Format;
 
 pub use plan::restores::{
@@ -19,7 +18,6 @@ pub fn input(cluster: &ClusterView) -> RestoreInput {
 
     let mut places = BackupPlace::ALL.to_vec();
     places.retain(|place| view.backup_place(*place).is_some());
-    let first = view.backup_place(BackupPlace::First);
 
     RestoreInput {
         nodes: view.nodes().map(|node| cluster.node(node)).collect(),
@@ -30,9 +28,7 @@ pub fn input(cluster: &ClusterView) -> RestoreInput {
         replicated_volumes: replicated.collect(),
         operations: view.operations().cloned().collect(),
         places,
-        held: first
-            .and_then(|secret| HELD.get(&secret.spec))
-            .unwrap_or_default(),
+        held: view.place_status(BackupPlace::First).held.clone(),
         accepts_facts: view.manager_before(Format::Facts).is_none(),
     }
 }

@@ -35,6 +35,8 @@ pub trait SecretOrConfig: Kind<Id: Borrow<str>> + 'static {
     fn fields(spec: &Self::Spec) -> SpecFields<'_>;
     /// Ids of those that a container reads.
     fn used_by(container: &ContainerSpec) -> impl Iterator<Item = &str>;
+    /// The transaction that stores an object with a user's labels.
+    fn relabelled(self, view: &View) -> Transaction;
 }
 
 /// The fields of a spec.
@@ -79,6 +81,9 @@ impl SecretOrConfig for Secret {
             .flatten()
             .map(|used| used.secret_id.as_str())
     }
+    fn relabelled(self, view: &View) -> Transaction {
+        view.update_from_labels(self)
+    }
 }
 
 impl SecretOrConfig for Config {
@@ -111,6 +116,11 @@ impl SecretOrConfig for Config {
             .iter()
             .flatten()
             .map(|used| used.config_id.as_str())
+    }
+    fn relabelled(self, _: &View) -> Transaction {
+        let mut transaction = Transaction::new();
+        transaction.update(self);
+        transaction
     }
 }
 
@@ -244,9 +254,7 @@ pub fn update<D: SecretOrConfig>(
     let labels = new.labels.clone();
     *changed.labels() = labels;
     changed.meta_mut().updated_at = now;
-    let mut transaction = Transaction::new();
-    transaction.update(changed);
-    Ok(transaction)
+    Ok(changed.relabelled(view))
 }
 
 /// Removes a secret or config, unless a service uses it.

@@ -4,53 +4,11 @@
 
 use crate::secrets_configs;
 use crate::versions::{self, RECENT};
-use management::{APP_LABEL, VersionOutcome};
+use management::{APP_LABEL, VersionContents, VersionOutcome};
 use model::{Config, ConfigSpec, Labels, Secret};
-use serde::Deserialize;
-use serde::de::IgnoredAny;
+
 use state::{Transaction, View};
-use std::collections::{BTreeMap, BTreeSet};
-
-/// The part of a version's data that decides what stays. The crate `apps` writes that data.
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct StoredVersion {
-    variables: BTreeMap<String, StoredValue>,
-    files: BTreeMap<String, StoredFile>,
-    record: StoredRecord,
-}
-
-#[derive(Deserialize)]
-enum StoredValue {
-    Plain(IgnoredAny),
-    /// The name of the secret that has the value.
-    Kept(String),
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct StoredFile {
-    content: StoredValue,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct StoredRecord {
-    replaced_images: BTreeMap<String, IgnoredAny>,
-}
-
-impl StoredVersion {
-    fn into_secrets(self) -> impl Iterator<Item = String> {
-        let files = self.files.into_values().map(|file| file.content);
-        self.variables
-            .into_values()
-            .chain(files)
-            .filter_map(|value| match value {
-                StoredValue::Kept(name) => Some(name),
-                StoredValue::Plain(_) => None,
-            })
-    }
-}
+use std::collections::BTreeSet;
 
 /// The removals that go with a new version of an app. `before` is the view without the deployment, and `after` the
 /// view with it.
@@ -65,8 +23,8 @@ pub(crate) fn removals(before: &View, after: &View, app: &str, new_version: u32)
             continue;
         }
         needed.insert(spec.name.clone());
-        match versions::parse::<StoredVersion>(spec) {
-            Some(version) => needed.extend(version.into_secrets()),
+        match VersionContents::of_config(spec) {
+            Some(version) => needed.extend(version.secrets().map(str::to_owned)),
             // A later release has written this version, which may need any of the secrets.
             None => knows_secrets = false,
         }
@@ -116,8 +74,7 @@ fn retained(view: &View, app: &str) -> BTreeSet<u32> {
     let has_digests = |(number, spec): &&(u32, &ConfigSpec)| {
         last_run.is_some_and(|last_run| *number > last_run)
             && outcome(*number).is_none_or(|one| !one.is_undone)
-            && versions::parse::<StoredVersion>(spec)
-                .is_some_and(|one| !one.record.replaced_images.is_empty())
+            && VersionContents::of_config(spec).is_some_and(|one| one.has_replaced_images())
     };
     let with_digests = all.iter().rfind(has_digests).map(|(number, _)| *number);
 

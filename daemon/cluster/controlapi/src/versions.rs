@@ -6,12 +6,12 @@ use crate::secrets_configs::Edit;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use management::{
     APP_AUTHOR_LABEL, APP_LABEL, APP_ORIGIN_LABEL, APP_ROLE_LABEL, APP_VERSION_LABEL, AppVersion,
-    VersionOutcome,
+    VersionContents, VersionOutcome,
 };
 use model::errdefs::Error;
 use model::{AccessRole, ConfigSpec};
 use plan::review::{Places, Provenance};
-use serde::de::DeserializeOwned;
+
 use serde_json::{Map, Value, json};
 use state::View;
 use std::cmp::Reverse;
@@ -65,27 +65,19 @@ pub(crate) fn current<'a>(view: &'a View, app: &str) -> Option<(u32, &'a ConfigS
         .copied()
 }
 
-/// A version's data; none if it has another shape.
-pub(crate) fn parse<T: DeserializeOwned>(spec: &ConfigSpec) -> Option<T> {
-    serde_json::from_slice(&BASE64_STANDARD.decode(spec.data.as_ref()?).ok()?).ok()
-}
-
-fn contents(spec: &ConfigSpec) -> Option<Map<String, Value>> {
-    parse(spec)
-}
-
 /// The places at which the services of an app's current version write.
 pub(crate) fn recorded_places(view: &View, app: &str) -> Places {
-    let read = || -> Option<Places> {
-        let mut record = contents(current(view, app)?.1)?.remove("Record")?;
-        serde_json::from_value(record.get_mut("Data")?.take()).ok()
-    };
-    read().unwrap_or_default()
+    let contents = current(view, app).and_then(|(_, spec)| VersionContents::of_config(spec));
+    contents.unwrap_or_default().into_data_places()
 }
 
 /// All that a user's own file can inherit from a version, such as variables, files and volumes.
 fn inputs(spec: &ConfigSpec) -> Option<Map<String, Value>> {
-    let (mut all, empty) = (contents(spec)?, [Value::Null, json!({}), json!([])]);
+    // Untyped, so that the inputs of a later release's client are compared too.
+    let bytes = BASE64_STANDARD.decode(spec.data.as_ref()?).ok()?;
+    let mut all: Map<String, Value> = serde_json::from_slice(&bytes).ok()?;
+
+    let empty = [Value::Null, json!({}), json!([])];
     all.retain(|key, value| !matches!(key.as_str(), "File" | "Base" | "Record") && !empty.contains(value));
     Some(all)
 }

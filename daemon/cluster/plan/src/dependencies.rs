@@ -5,7 +5,7 @@ use crate::draft::{Draft, Subject};
 use crate::new_task::iteration;
 use crate::operations::stops;
 use crate::slots::{Slot, finished_at};
-use model::errdefs::Reason;
+
 use model::{Service, ServiceId, ServiceSpec, TaskState, Timestamp};
 use spec::LabelOptions;
 use std::collections::BTreeSet;
@@ -13,19 +13,18 @@ use std::sync::Arc;
 
 /// A dependency of a service that is not met yet.
 pub(crate) struct Unmet {
-    why: String,
-    /// True if there is such a service. It may run later.
-    pub(crate) exists: bool,
+    pub(crate) why: String,
+    /// The name of the service, which may run later; none if the service is missing, or waits in a cycle.
+    pub(crate) awaited: Option<String>,
 }
 
-/// The unmet dependency that blocks the service's tasks, as a message. A missing service or a cycle is an error, and has no [`Reason`].
+/// The unmet dependency that blocks the service's tasks.
 pub(crate) fn waits_for(
     draft: &Draft<'_>,
     spec: &ServiceSpec,
     label_options: &LabelOptions,
-) -> Option<(String, Option<Reason>)> {
-    let unmet = met_since(draft, spec, label_options).err();
-    unmet.map(|unmet| (unmet.why, unmet.exists.then_some(Reason::WaitsForService)))
+) -> Option<Unmet> {
+    met_since(draft, spec, label_options).err()
 }
 
 /// Keeps a service with dependencies due: a change of their tasks does not make it due.
@@ -44,7 +43,7 @@ pub(crate) fn met_since(
     spec: &ServiceSpec,
     label_options: &LabelOptions,
 ) -> Result<Timestamp, Unmet> {
-    let unmet = |exists, why| Unmet { why, exists };
+    let unmet = |awaited, why| Unmet { why, awaited };
     let mut latest = Timestamp::UNIX_EPOCH;
     if label_options.depends_on.is_empty() {
         return Ok(latest);
@@ -53,17 +52,14 @@ pub(crate) fn met_since(
     let specs: Vec<&ServiceSpec> = services.iter().map(|service| &service.spec).collect();
     if let Some(dependency_cycle) = dependency_cycle(&specs, spec) {
         let names = dependency_cycle.join(" waits for ");
-        return Err(unmet(
-            false,
-            format!("dependency cycle between services: {names}"),
-        ));
+        return Err(unmet(None, format!("dependency cycle between services: {names}")));
     }
     for name in &label_options.depends_on {
         let named = find(&specs, spec, name);
         let service = named.and_then(|named| services.iter().find(|service| service.spec.name == named.name));
         let Some(service) = service else {
             return Err(unmet(
-                false,
+                None,
                 format!("waits for service {name}, which does not exist"),
             ));
         };
@@ -78,7 +74,7 @@ pub(crate) fn met_since(
                 format!("waits for service {name}, of which no task runs"),
             ),
         };
-        latest = latest.max(since.ok_or_else(|| unmet(true, why))?);
+        latest = latest.max(since.ok_or_else(|| unmet(Some(name.clone()), why))?);
     }
     Ok(latest)
 }

@@ -4,12 +4,19 @@ use crate::owner::home::{Home, rehearsal};
 use crate::simulated::{SimulatedCluster, node_id, spec};
 use bramble_plan::{StepReport, check_operation};
 use jiff::SignedDuration;
+use management::places::HeldSnapshots;
 use management::*;
-use model::settings::backup::{
-    APPEND_ONLY, DAMAGED, FAILED, FOREIGN, HELD, ID, KEEP, NOT_BEFORE, RETENTION, SCHEDULE, UNFINISHED,
-};
+use model::settings::backup::{ID, KEEP, NOT_BEFORE, RETENTION, SCHEDULE};
 use model::*;
 use state::Transaction;
+
+// The labels in which the API shows a place's status.
+const APPEND_ONLY: &str = "bramble.backup.append-only";
+const DAMAGED: &str = "bramble.backup.damaged";
+const FAILED: &str = "bramble.backup.failed";
+const FOREIGN: &str = "bramble.backup.foreign";
+const HELD: &str = "bramble.backup.held";
+const UNFINISHED: &str = "bramble.backup.unfinished";
 
 /// Three boards, with backups set up. The service `db` has its volume on board 2, and board 3 has a twin.
 fn cluster(labels: &[(&str, &str)]) -> SimulatedCluster {
@@ -60,15 +67,9 @@ fn trust(simulated: &mut SimulatedCluster, workers: TrustedWorkers) {
 }
 
 fn label(simulated: &SimulatedCluster, name: &str) -> Option<String> {
-    simulated
-        .view
-        .secrets()
-        .next()?
-        .spec
-        .labels
-        .as_ref()?
-        .get(name)
-        .cloned()
+    let view = &simulated.view;
+    let shown = view.with_status_labels(view.secrets().next()?);
+    shown.spec.labels?.remove(name)
 }
 
 fn open(simulated: &SimulatedCluster) -> Option<Operation> {
@@ -161,7 +162,7 @@ fn at_night() -> SimulatedCluster {
 #[test]
 fn a_scheduled_backup_checks_saves_and_prunes_and_records_the_primary_copys_snapshot() {
     let mut simulated = at_night();
-    assert!(label(&simulated, UNFINISHED.label).is_some());
+    assert!(label(&simulated, UNFINISHED).is_some());
     let steps = perform(&mut simulated, |step| match step.action {
         Action::Backup(BackupStep::Check { .. }) => Ok(BackupOutput {
             failures: vec!["a pack is damaged".to_owned()],
@@ -176,10 +177,10 @@ fn a_scheduled_backup_checks_saves_and_prunes_and_records_the_primary_copys_snap
         format!("{:064}", 2)
     );
     assert_eq!(
-        [UNFINISHED.label, FAILED.label].map(|name| label(&simulated, name)),
+        [UNFINISHED, FAILED].map(|name| label(&simulated, name)),
         [None, None]
     );
-    assert_eq!(label(&simulated, DAMAGED.label).unwrap(), "a pack is damaged");
+    assert_eq!(label(&simulated, DAMAGED).unwrap(), "a pack is damaged");
     simulated.pass(SignedDuration::from_hours(23));
     let backups = simulated
         .view
@@ -197,8 +198,8 @@ fn an_append_only_place_is_noted_and_its_rehearsals_start() {
             ..saves(step)?
         })
     });
-    assert!(label(&simulated, APPEND_ONLY.label).is_some());
-    assert_eq!(label(&simulated, FAILED.label), None);
+    assert!(label(&simulated, APPEND_ONLY).is_some());
+    assert_eq!(label(&simulated, FAILED), None);
     simulated.pass(SignedDuration::from_hours(1));
     assert!(simulated.view.app("db").unwrap().rehearsals.is_some());
 }
@@ -218,7 +219,7 @@ fn unrepaired_damage_is_shown_until_all_data_was_checked() {
                 ..BackupOutput::default()
             })
         });
-        assert_eq!(label(&simulated, DAMAGED.label).is_some(), is_shown);
+        assert_eq!(label(&simulated, DAMAGED).is_some(), is_shown);
     }
 }
 
@@ -235,7 +236,7 @@ fn a_failed_scheduled_backup_is_retried_twice_with_backoff() {
     for minutes in [60, 180] {
         assert!(perform(&mut simulated, fails).contains(&"saving the cluster on the leader".to_owned()));
         assert!(
-            label(&simulated, FAILED.label)
+            label(&simulated, FAILED)
                 .unwrap()
                 .contains("board-2 were not saved: the disk is full")
         );
@@ -248,14 +249,14 @@ fn a_failed_scheduled_backup_is_retried_twice_with_backoff() {
     assert_eq!((open(&simulated), volume(&simulated).last_backup), (None, None));
     start(&mut simulated, OperationSpec::Backup(Backup::default())).unwrap();
     perform(&mut simulated, saves);
-    assert_eq!(label(&simulated, FAILED.label), None);
+    assert_eq!(label(&simulated, FAILED), None);
 }
 
 #[test]
 fn a_scheduled_backup_that_hangs_is_given_up() {
     let mut simulated = at_night();
     simulated.pass(SignedDuration::from_hours(23));
-    assert!(label(&simulated, FAILED.label).unwrap().contains("23 hours"));
+    assert!(label(&simulated, FAILED).unwrap().contains("23 hours"));
 }
 
 #[test]
@@ -327,7 +328,7 @@ fn a_held_snapshot_is_released_only_if_all_its_files_came_back() {
     let mut held = HeldSnapshots::default();
     held.add(&[newer], "");
     for lost in [Some("a.jpg"), None] {
-        let mut simulated = cluster(&[(HELD.label, held.to_string().as_str())]);
+        let mut simulated = cluster(&[(HELD, held.to_string().as_str())]);
         let restore = Restore {
             snapshot: "a".repeat(64),
             source: "db".to_owned(),
@@ -342,7 +343,7 @@ fn a_held_snapshot_is_released_only_if_all_its_files_came_back() {
                 ..BackupOutput::default()
             })
         });
-        assert_eq!(label(&simulated, HELD.label).is_some(), lost.is_some());
+        assert_eq!(label(&simulated, HELD).is_some(), lost.is_some());
     }
 }
 
@@ -392,6 +393,42 @@ fn set_place(simulated: &mut SimulatedCluster, place: BackupPlace, labels: &[(&s
     let changes = controlapi::backup_places::set(&simulated.view, "t", spec, simulated.now).unwrap();
     simulated.commit(&changes);
     simulated.settle();
+}
+
+#[test]
+fn the_status_of_a_place_leaves_its_labels_once_all_managers_read_records() {
+    let mut simulated = cluster(&[(FAILED, "the disk is full"), (FOREIGN, "2026-12-01T03:00:00Z")]);
+    let run_release = |simulated: &mut SimulatedCluster, protocol| {
+        simulated.edit_node(1, |node| {
+            node.spec.role = NodeRole::Manager;
+            node.description.protocol = Some(protocol);
+        });
+    };
+    let check_finds = |simulated: &mut SimulatedCluster, damage: &str| {
+        start(simulated, OperationSpec::CheckBackups).unwrap();
+        perform(simulated, |_| {
+            Ok(BackupOutput {
+                failures: vec![damage.to_owned()],
+                ..BackupOutput::default()
+            })
+        });
+        assert_eq!(label(simulated, DAMAGED).as_deref(), Some(damage));
+        assert_eq!(label(simulated, FAILED).as_deref(), Some("the disk is full"));
+    };
+
+    run_release(&mut simulated, Protocol::V4);
+    check_finds(&mut simulated, "one pack");
+    assert_eq!(simulated.view.place_records().count(), 0);
+
+    run_release(&mut simulated, Protocol::CURRENT);
+    check_finds(&mut simulated, "two packs");
+    let secret = simulated.view.backup_place(BackupPlace::First).unwrap().clone();
+    assert_eq!(secret.spec.labels, Some(Labels::new()));
+    assert_eq!(simulated.view.place_records().count(), 1);
+
+    simulated.commit(Transaction::new().remove(secret));
+    simulated.settle();
+    assert_eq!(simulated.view.place_records().count(), 0);
 }
 
 /// Answers as boards do that find this repository.
@@ -471,11 +508,7 @@ fn the_second_place_has_a_state_of_its_own_and_can_become_the_first() {
         0..7 => Err("the disk is gone".to_owned()),
         _ => saves_to("two")(step),
     });
-    let failed = |place| {
-        FAILED
-            .get(&simulated.view.backup_place(place).unwrap().spec)
-            .is_some()
-    };
+    let failed = |place| simulated.view.place_status(place).failure.is_some();
     assert_eq!(BackupPlace::ALL.map(failed), [true, false]);
     let saved = volume(&simulated).second_backup;
     assert!(saved.is_some() && volume(&simulated).last_backup.is_none());
@@ -490,13 +523,13 @@ fn the_second_place_has_a_state_of_its_own_and_can_become_the_first() {
 fn the_schedule_waits_at_another_clusters_place_until_a_user_has_saved_there() {
     let mut simulated = cluster(&[
         (SCHEDULE.label, "CRON_TZ=UTC 0 9 * * *"),
-        (FOREIGN.label, "2026-12-01T03:00:00Z"),
+        (FOREIGN, "2026-12-01T03:00:00Z"),
     ]);
     simulated.pass(SignedDuration::from_mins(61));
     assert_eq!(open(&simulated), None);
     start(&mut simulated, OperationSpec::Backup(Backup::default())).unwrap();
     perform(&mut simulated, saves);
-    assert_eq!(label(&simulated, FOREIGN.label), None);
+    assert_eq!(label(&simulated, FOREIGN), None);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use crate::View;
 use crate::format::Format;
 use crate::stream::TableSeed;
 use imbl::OrdMap;
+use management::places::PlaceRecord;
 use management::rollout::TriedRelease;
 use management::{App, Operation};
 use model::alert::Alerting;
@@ -291,4 +292,5 @@ kinds! {
     App(App): name: String as str, app, apps, "app", Apps;
     RemoteAccess(RemoteAccess): id: String as str, remote_access, all_remote_access, "set of devices", Apps;
     TriedRelease(TriedRelease): release: String as str, tried_release, tried_releases, "tried release", Facts;
+    PlaceRecord(PlaceRecord): secret: SecretId as SecretId, place_record, place_records, "status of a place of backups", Facts;
 }

@@ -9,6 +9,7 @@ mod apply;
 mod difference;
 mod format;
 mod kinds;
+mod places;
 mod settings;
 mod size;
 mod stream;

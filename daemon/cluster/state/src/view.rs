@@ -4,6 +4,7 @@ use crate::Key;
 use crate::format::has_sleep_label;
 use crate::kinds::Tables;
 use imbl::{OrdMap, OrdSet};
+use management::UnfinishedImport;
 use model::{Cluster, ClusterKeys, NodeId, ReplicatedVolume, Service, ServiceId, Task, TaskId, VolumeId};
 use serde::Serialize;
 use std::sync::Arc;
@@ -59,6 +60,14 @@ impl View {
             Key::Volume(id) => self.volume(id),
             _ => None,
         }
+    }
+
+    /// The unfinished import that fills the volume with this name.
+    pub fn import_of_volume(&self, name: &str) -> Option<UnfinishedImport> {
+        let mut imports = self
+            .configs()
+            .filter_map(|config| UnfinishedImport::of_config(&config.spec));
+        imports.find(|import| import.volumes.contains(name))
     }
 
     /// The services and standalone containers of an app, by id.

@@ -18,6 +18,7 @@ use containers::Cluster as _;
 use controlapi::Request;
 use executor::BackupSlot;
 use fsutil::threads::run_blocking;
+use management::places::PlaceStatus;
 use management::{
     Operation, OperationSpec, Recovery, RestoreCluster, RestoreClusterPlan, RestoreClusterRequest,
 };
@@ -395,11 +396,10 @@ impl ClusterRestore {
         place::REPOSITORY.set(&mut labels, Some(with_board(&request.repository, &input.board)));
         place::ID.set(&mut labels, Some(input.repository.clone()));
         // A manager that has survived knows of holds from after the backup.
-        let held =
-            self.cluster.manager().ok().and_then(|manager| {
-                place::HELD.get(&manager.seen().view.backup_place(BackupPlace::First)?.spec)
-            });
-        place::HELD.set(&mut labels, held);
+        if let Ok(manager) = self.cluster.manager() {
+            let held = manager.seen().view.place_status(BackupPlace::First).held.clone();
+            PlaceStatus::edit_labels(&mut labels, |status| status.held = held);
+        }
         place::secret(
             BackupPlace::First,
             labels,

@@ -10,7 +10,8 @@ mod openapi;
 pub use call::{Call, Route};
 
 use crate::catalog::{AppIcon, CatalogEntry, CatalogPage, StoreSpec, StoreStatus};
-use crate::compose::{ComposePlan, ComposeProject};
+use crate::compose::{ComposeInput, ComposeOutput, ComposePlan, ComposeProject};
+use crate::places::HoldRelease;
 use crate::{
     AppStatus, BalanceProposal, BundleManifest, ClusterUsage, DeployedService, Deployment, DeploymentReview,
     GitCommit, GitSettings, ImageUpdateStatus, Operation, OperationSpec, RestoreClusterPlan,
@@ -23,10 +24,10 @@ use model::remote::{NewDevice, RemoteStatus};
 use model::settings::login::RegistryLogin;
 use model::usage_history::UsageHistory;
 use model::{
-    BoardReport, ClientCredentials, Condition, ContextRequest, DataDisk, DiscoverySource, DiskAction,
-    DiskList, FileChange, FileEntry, FileListing, FileUpload, FloatingStatus, Grant, HistoryPage, KeyStatus,
-    LastKnown, LocalVolume, OperationId, Replace, Secret, SecretSpec, TakeoverStatus, Unpacked, UploadStatus,
-    WifiSettings,
+    AppSnapshot, BoardReport, ClientCredentials, Condition, ContextRequest, DataDisk, DiscoverySource,
+    DiskAction, DiskList, FileChange, FileEntry, FileListing, FileUpload, FloatingStatus, Grant, HistoryPage,
+    KeyStatus, LastKnown, LocalVolume, OperationId, Replace, Secret, SecretSpec, TakeoverStatus, Unpacked,
+    UploadStatus, WifiSettings,
 };
 use serde_json::Value;
 
@@ -114,6 +115,8 @@ routes! {
     Deploy POST "/bramble/applications/{name}/plan" plan_compose(name) with (ComposeProject) -> ComposePlan;
     /// Deploys a compose file. 400 if its plan is not ready; 409 if the plan needs an agreement, or is not the agreed plan.
     Deploy POST "/bramble/applications/{name}/deploy" deploy_compose(name) with (ComposeProject) -> ComposePlan;
+    /// Runs the board's Compose on these files in a sandbox, for a client without Compose, and changes nothing.
+    Deploy PUT "/bramble/compose/load" load_compose() with (ComposeInput) -> ComposeOutput;
     /// Reviews a version of an app, and changes nothing.
     Deploy PUT "/bramble/deployments/check" check_deployment() with (Deployment) -> DeploymentReview;
     /// Reviews a new or changed service as Docker's routes would take it, and changes nothing.
@@ -194,6 +197,8 @@ routes! {
     Admin GET "/bramble/backup" backup_place(; place: Option<&str>) -> Secret;
     /// Sets the place whose secret has this name, and keeps its schedule.
     Admin POST "/bramble/backup" set_backup_place() with (SecretSpec) -> ();
+    /// Lets held snapshots expire, and returns them.
+    Admin POST "/bramble/backup/release" release_holds() with (HoldRelease) -> Vec<AppSnapshot>;
     /// Has the board perform an `Action` on a `Repository` with its `Key`. Lines of the reply report progress, and the last one the result.
     Admin POST "/bramble/board/backup" backup_work() with (Value) -> Value;
     /// Chooses the backups for a restore, and changes nothing. To agree to the plan, start its operations.

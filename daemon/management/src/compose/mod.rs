@@ -1,8 +1,10 @@
 //! Deployments of compose files by the API: the project that a client sends, and the plan that it gets back.
 
+mod loading;
 mod problem;
 mod steps;
 
+pub use loading::{ComposeInput, ComposeOptions, ComposeOutput};
 pub use problem::{Field, Problem, Severity};
 pub use steps::{Action, Change, Kind, Step};
 

@@ -3,7 +3,7 @@
 //! The leader polls the registries, and keeps the answers in memory ([`ImageCheck`]). `plan` stores only news, in the service
 //! ([`AppUpdates`]), and carries an update out as an operation.
 
-use crate::{NodeId, Reference, ServiceSpec, Timestamp};
+use crate::{BackupPlace, NodeId, Reference, ServiceSpec, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeSet;
@@ -199,6 +199,30 @@ pub struct AppSnapshot {
     /// The user of that anonymous volume, if that is a service: it mounts the restored volume there.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mounted: Option<crate::MountPoint>,
+}
+
+impl AppSnapshot {
+    /// The command that restores the snapshot beside its volume.
+    pub fn restore_command(&self, place: BackupPlace) -> String {
+        self.restore_command_as(place, "newer")
+    }
+
+    /// The same, with this suffix for the new volume's name.
+    pub fn restore_command_as(&self, place: BackupPlace, suffix: &str) -> String {
+        // A folder comes back as a volume, whose name can't be a path.
+        let stem = self.volume.replace(
+            |letter: char| !letter.is_ascii_alphanumeric() && !"_.".contains(letter),
+            "-",
+        );
+        let stem = stem.trim_start_matches(['-', '_', '.']);
+        format!(
+            "bramble restore{} --volume {} --snapshot {} --as {}-{suffix}",
+            if place.is_first() { "" } else { " --second" },
+            shell_words::quote(self.source.as_ref().unwrap_or(&self.volume)),
+            self.snapshot.get(..8).unwrap_or(&self.snapshot),
+            if stem.is_empty() { "folder" } else { stem }
+        )
+    }
 }
 
 impl ServiceSpec {

@@ -27,6 +27,8 @@ const DATABASES: [&str; 8] = [
 pub enum StartWait<'a> {
     /// The service or job with this name.
     Service(&'a str),
+    /// A service that a leader of the previous release has not named.
+    UnnamedService,
     /// A network that its board is setting up.
     Network,
     /// A volume that moves, or whose board restarts for an update. Only the leader knows that this wait ends: its `waits-for-data` is a hint then.
@@ -46,10 +48,12 @@ impl<'a> StartWait<'a> {
         let age = now.as_second() - status.timestamp.as_second();
         let text = status.err.as_deref().unwrap_or_default();
         match (status.reason, status.state) {
-            (Some(Reason::WaitsForService), _) if age < DEPENDENCY_STALLED_AFTER => {
-                // The text begins with `waits for service NAME` or `waits for job NAME`.
-                text.split(',').next()?.rsplit(' ').next().map(Self::Service)
-            }
+            (Some(Reason::WaitsForService), _) if age < DEPENDENCY_STALLED_AFTER => Some(
+                status
+                    .awaited
+                    .as_deref()
+                    .map_or(Self::UnnamedService, Self::Service),
+            ),
             (Some(Reason::WaitsForNetwork), _) if age < STALLED_AFTER => Some(Self::Network),
             (Some(Reason::Pulling), _) if age < STALLED_AFTER => Some(Self::Image),
             _ if !text.is_empty() || age < LAUNCH_TIME => None,
@@ -72,6 +76,7 @@ impl StartWait<'_> {
         let awaited = match self {
             Self::Service(name) if is_database(name) => "database",
             Self::Service(name) => return notice!["waits for ", Notice::member(name).with_noun("service")],
+            Self::UnnamedService => return "waits for another service".into(),
             Self::Network => "network",
             Self::Volume => "volume",
             Self::Image => "download",
@@ -95,10 +100,7 @@ mod tests {
     #[test]
     fn a_wait_is_normal_until_it_fails_or_stalls() {
         let (service, network) = (Some(Reason::WaitsForService), Some(Reason::WaitsForNetwork));
-        let (db, job) = (
-            "waits for service a_db, of which no task runs",
-            "waits for job a_init",
-        );
+        let (db, job) = ("a_db", "a_init");
         let task = Task {
             desired_state: Running,
             ..Task::default()
@@ -107,6 +109,7 @@ mod tests {
             (Pending, service, db, 900, Some("its database")),
             (Pending, service, db, 1800, None),
             (Pending, service, job, 0, Some("service a_init")),
+            (Pending, service, "", 0, Some("another service")),
             (Pending, None, "db does not exist", 20, None),
             (Preparing, network, "not yet", 20, Some("its network")),
             (Preparing, network, "not yet", 300, None),
@@ -121,6 +124,7 @@ mod tests {
                 state,
                 reason,
                 err: Some(text.to_owned()),
+                awaited: (reason == service && !text.is_empty()).then(|| text.to_owned()),
                 ..TaskStatus::default()
             };
             let found = StartWait::of(&task, &status, Timestamp::from_second(second).unwrap());

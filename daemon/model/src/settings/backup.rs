@@ -1,7 +1,8 @@
-//! A place of backups: its settings, and the state that the leader notes beside them. The first place has the schedule of both.
+//! The settings of a place of backups. The first place has the schedule of both. The leader keeps each place's status
+//! in an object of its own (`management::places`).
 
 use super::{Audience, Row, Setting, Value, table};
-use crate::{BackupPlace, HeldSnapshots, Hidden, Keep, Labels, Secret, SecretSpec, SizeBaselines, Timestamp};
+use crate::{BackupPlace, Hidden, Keep, Labels, Secret, SecretSpec, Timestamp};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 table! {
@@ -17,35 +18,20 @@ table! {
     KEEP: usize = "bramble.backup.keep", Users;
     /// The ID of the repository that was last seen there.
     ID: String = "bramble.backup.id", Users;
-    /// The time of another cluster's last backup there, until a user decides that this cluster's backups go there too.
-    FOREIGN: String = "bramble.backup.foreign", Users;
-    /// The time at which the last scheduled backup began.
-    LAST: Timestamp = "bramble.backup.last", Users;
-    /// Set from the beginning of a scheduled backup to its end.
-    UNFINISHED: bool = "bramble.backup.unfinished", Users;
-    /// The reason why the last scheduled backup failed.
-    FAILED: String = "bramble.backup.failed", Users;
-    /// The number of its attempts that have failed.
-    FAILURES: usize = "bramble.backup.failures", Users;
-    /// The damage that the last check has found.
-    DAMAGED: String = "bramble.backup.damaged", Users;
-    /// Set if that damage could not be repaired.
-    UNREPAIRED: bool = "bramble.backup.unrepaired", Users;
-    /// Set if the server refused to delete when it was last asked.
-    APPEND_ONLY: bool = "bramble.backup.append-only", Users;
-    /// Of the first place: the snapshots of both places that are held for the owner.
-    HELD: HeldSnapshots = "bramble.backup.held", Users;
-    /// Of the first place: the volumes' earlier sizes at both places.
-    BASELINES: SizeBaselines = "bramble.backup.baselines", Users;
 }
 
 /// The time for which a new place's default schedule waits, so that no backup starts while the owner is still setting things up.
 pub const START_DELAY: jiff::SignedDuration = jiff::SignedDuration::from_hours(3);
 
 /// The time from which a place's next scheduled backup counts, which may be in the future. `first` has the schedule.
-pub fn counted_from(place: &Secret, first: &Secret, now: Timestamp) -> Timestamp {
+pub fn counted_from(
+    place: &Secret,
+    last_start: Option<Timestamp>,
+    first: &Secret,
+    now: Timestamp,
+) -> Timestamp {
     // Before the first backup, the labels' last change is when the schedule was set.
-    let last = LAST.get(&place.spec).unwrap_or(place.meta.updated_at);
+    let last = last_start.unwrap_or(place.meta.updated_at);
     not_before(first, now).map_or(last, |start| last.max(start))
 }
 

@@ -132,8 +132,18 @@ pub struct Setting<T> {
     value: PhantomData<fn() -> T>,
 }
 
+// A derived `Clone` would need `T: Clone`.
+impl<T> Clone for Setting<T> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<T> Copy for Setting<T> {}
+
 impl<T: Value> Setting<T> {
-    const fn new(label: &'static str) -> Self {
+    /// The setting with this label.
+    pub const fn new(label: &'static str) -> Self {
         Self {
             label,
             value: PhantomData,

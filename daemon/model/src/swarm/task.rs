@@ -271,6 +271,9 @@ pub struct TaskStatus {
     /// The progress of its image's download, while that takes long.
     #[serde(rename = "BrambleDownload")]
     pub download: Option<Download>,
+    /// With the reason `waits-for-service`, the name of that service or job.
+    #[serde(rename = "BrambleAwaited")]
+    pub awaited: Option<String>,
     /// Its container.
     pub container_status: Option<ContainerStatus>,
     /// Ports published by its board.
@@ -304,6 +307,7 @@ impl Default for TaskStatus {
             err: None,
             reason: None,
             download: None,
+            awaited: None,
             container_status: None,
             port_status: None,
         }

@@ -11,13 +11,16 @@ use axum::routing::{any, get, post};
 use httpd::HttpError;
 use httpd::body::{JsonBody, incoming, stream};
 use httpd::json_lines::lines;
+use management::places::{HoldRelease, PlaceStatus};
 use management::{BACKUP_WORK_ROUTE, RestoreClusterPlan, RestoreClusterRequest};
-use model::{BackupPlace, NodeId, OperationId, Secret, SecretId, SecretSpec};
+use model::{AppSnapshot, BackupPlace, NodeId, OperationId, Secret, SecretId, SecretSpec};
 use serde::Deserialize;
 
-/// The route that only the leader answers.
+/// The routes that only the leader answers.
 pub(crate) fn routes_of_leader() -> Router<ApiState> {
-    Router::new().route("/bramble/backup", get(settings).post(set_place))
+    Router::new()
+        .route("/bramble/backup", get(settings).post(set_place))
+        .route("/bramble/backup/release", post(release))
 }
 
 /// The routes that every board answers for itself.
@@ -56,6 +59,21 @@ async fn set_place(
         .backend
         .submit(controlapi::Request::SetBackupPlace(id, Box::new(spec)))
         .await?)
+}
+
+async fn release(
+    State(state): State<ApiState>,
+    JsonBody(wish): JsonBody<HoldRelease>,
+) -> Result<Json<Vec<AppSnapshot>>, HttpError> {
+    let place = BackupPlace::First;
+    let secret = state.backend.view().await?.reveal_backup_secret(place);
+    let secret = secret.ok_or_else(|| Error::NotFound(place.missing().to_owned()))?;
+
+    // The request fails if the holds change meanwhile, so the reply names exactly the released snapshots.
+    let released = PlaceStatus::of_labels(&secret.spec).release(&wish);
+    let request = controlapi::Request::ReleaseHolds(secret.meta.version, wish);
+    state.backend.submit(request).await?;
+    Ok(Json(released))
 }
 
 async fn restore_cluster(

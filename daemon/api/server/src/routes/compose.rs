@@ -1,4 +1,5 @@
-//! `/bramble/applications/{name}/plan` and `deploy`: apps from compose files. Docker has no such routes.
+//! `/bramble/applications/{name}/plan` and `deploy`, and `/bramble/compose/load`: apps from compose files.
+//! Docker has no such routes.
 //!
 //! The board that is asked reads the file, and sends the leader only the resulting deployment.
 
@@ -6,16 +7,17 @@ use crate::roles::Client;
 use crate::state::ApiState;
 use crate::{Deployer, Error};
 use axum::extract::{FromRequest as _, Path, Request, State};
-use axum::routing::post;
+use axum::routing::{post, put};
 use axum::{Json, Router};
 use httpd::HttpError;
 use httpd::body::ExactJson;
-use management::compose::ComposePlan;
+use management::compose::{ComposeInput, ComposeOutput, ComposePlan};
 
 pub(super) fn routes() -> Router<ApiState> {
     Router::new()
         .route("/bramble/applications/{name}/plan", post(plan))
         .route("/bramble/applications/{name}/deploy", post(deploy))
+        .route("/bramble/compose/load", put(load))
 }
 
 async fn plan(
@@ -36,6 +38,13 @@ async fn deploy(
     let client = Client::of(&request);
     let ExactJson(project) = ExactJson::from_request(request, &()).await?;
     Ok(Json(deployer(&state)?.deploy(client, &name, project).await?))
+}
+
+async fn load(
+    State(state): State<ApiState>,
+    ExactJson(input): ExactJson<ComposeInput>,
+) -> Result<Json<ComposeOutput>, HttpError> {
+    Ok(Json(deployer(&state)?.load(input).await?))
 }
 
 fn deployer(state: &ApiState) -> Result<&dyn Deployer, Error> {

@@ -73,7 +73,7 @@ pub(super) async fn check(
         continues_current: false,
     };
     show_progress("Checking the file and its images");
-    let check = Box::new(apps::check_with(api, &loader, name, source, choices).await?);
+    let check = Box::new(apps::check_with(api, &loader.or_board(api), name, source, choices).await?);
     show_progress("");
     Ok(check)
 }

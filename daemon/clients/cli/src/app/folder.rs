@@ -170,7 +170,7 @@ async fn name_of(api: &ApiClient, settings: &Settings, file: &str, folder: &Path
 
 impl Project {
     /// The settings of Compose itself, from the environment and `.env`.
-    async fn settings(&self) -> anyhow::Result<Settings> {
+    async fn settings(&self, loader: &Loader) -> anyhow::Result<Settings> {
         let folder = self
             .files
             .first()
@@ -180,7 +180,7 @@ impl Project {
         let dot_env = path.is_file().then(|| read_file(&path)).transpose()?;
         let has_settings = |file: &File| file.text().is_none_or(|text| text.contains("COMPOSE_"));
         let mut settings = match dot_env.filter(has_settings) {
-            Some(file) => apps::plain_variables(&Loader::unconfined(), file).await?,
+            Some(file) => apps::plain_variables(loader, file).await?,
             None => Settings::new(),
         };
         settings.extend(
@@ -219,7 +219,8 @@ impl Project {
         api: &ApiClient,
         name: Option<String>,
     ) -> anyhow::Result<(String, Source)> {
-        let settings = Box::pin(self.settings()).await?;
+        let loader = Loader::unconfined().or_board(api);
+        let settings = Box::pin(self.settings(&loader)).await?;
         let paths = self.compose_files(&settings)?;
         let (main, others) = paths.split_first().context("no compose file")?;
         let folder = std::path::absolute(main)?
@@ -265,7 +266,7 @@ impl Project {
         }
         for _ in 0..MAX_ROUNDS {
             let before = source.clone();
-            let check = Box::new(apps::preview(&Loader::unconfined(), &name, source.clone()).await?);
+            let check = Box::new(apps::preview(&loader, &name, source.clone()).await?);
             add_named(&mut source, &check, &folder, &previous)?;
             self.set_variables(&mut source, &check, &previous);
             if source == before {

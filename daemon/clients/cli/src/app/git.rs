@@ -177,7 +177,7 @@ impl Follow {
             profiles: self.profiles.iter().cloned().collect(),
             ..Source::default()
         };
-        let loader = Loader::confined_if_possible().await;
+        let loader = Loader::confined_if_possible().await.or_board(api);
         show_progress("Fetching the newest commit");
         let fetched = Box::pin(apps::git::fetch_with(api, &loader, name, settings, answers)).await;
         show_progress("");

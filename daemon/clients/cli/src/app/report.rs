@@ -106,7 +106,7 @@ pub(super) fn one(app: &App, version: Option<&Version>, waiting: &[Waiting]) -> 
         let reason = waiting
             .iter()
             .find(|one| one.service == member.name)
-            .map(|one| one.reason.clone());
+            .map(|one| one.text().to_owned());
         [
             member.name.clone(),
             format!("{}/{}", member.running, member.desired),

@@ -1,5 +1,6 @@
 //! The wait for an app's services, and for the update that protects a deployment.
 
+use super::remedy::ProgramFailure;
 use super::report;
 use crate::operation::{Follower, patiently};
 use crate::terminal::tell;
@@ -7,6 +8,7 @@ use anyhow::{anyhow, bail};
 use apps::{Outcome, Version, Waiting};
 use client::ApiClient;
 use client::operations::{NotDone, check_done};
+use management::diagnosis::TaskRemedy;
 use management::{Operation, OperationState, Phase};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,8 +16,6 @@ use std::time::Duration;
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of polls in a row at which all services must run: a program that crashes at its start also runs for a moment.
 const STABLE_POLLS: usize = 3;
-/// Begins the advice after the reason why a service does not start.
-pub(super) const SEE_LOGS: &str = ". See bramble app logs ";
 
 /// The version that a command waits for.
 #[derive(Clone, Copy)]
@@ -116,8 +116,9 @@ pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Option<Deployed>
             return Ok(());
         }
         for one in waiting {
-            if told.insert(one.service.clone(), one.reason.clone()).as_ref() != Some(&one.reason) {
-                tell(&format!("{}: {}", one.service, one.reason));
+            let text = one.text();
+            if told.insert(one.service.clone(), text.to_owned()).as_deref() != Some(text) {
+                tell(&format!("{}: {text}", one.service));
             }
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -135,23 +136,20 @@ async fn with_advice(api: &ApiClient, name: &str, failure: String) -> anyhow::Er
     anyhow!(sentences.join(". "))
 }
 
-async fn does_not_start(
-    api: &ApiClient,
-    name: &str,
-    Waiting { service, reason, .. }: &Waiting,
-) -> anyhow::Error {
+async fn does_not_start(api: &ApiClient, name: &str, failed: &Waiting) -> anyhow::Error {
+    let cause = format!("{} does not start: {}", failed.service, failed.text());
+    let remedy = failed
+        .diagnosis
+        .as_ref()
+        .map_or(TaskRemedy::Log, |diagnosis| diagnosis.remedy);
+    let mut failure = ProgramFailure::new(&cause, remedy, name, &failed.service);
+
     let all = apps::versions(api, name).await.unwrap_or_default();
     let target = Version::rollback_target(&all).filter(|target| Some(*target) != Version::current(&all));
-    let advice = target.map(|target| {
-        format!(
-            "; bramble app rollback {name} goes back to version {}",
-            target.number
-        )
-    });
-    anyhow!(
-        "{service} does not start: {reason}{SEE_LOGS}{name} {service}{}",
-        advice.unwrap_or_default()
-    )
+    if let Some(Version { number, .. }) = target {
+        failure.advice += &format!("; bramble app rollback {name} goes back to version {number}");
+    }
+    failure.into()
 }
 
 #[cfg(test)]

@@ -72,7 +72,7 @@ pub(super) async fn run(
     edits: Edits,
     how: &How,
 ) -> anyhow::Result<()> {
-    let loader = Loader::confined_if_possible().await;
+    let loader = Loader::confined_if_possible().await.or_board(api);
     let answers: BTreeMap<String, String> = variables.iter().cloned().collect();
     show_progress("Reading the newest file");
     let newest = Box::pin(upstream::newest(api, &loader, name, &answers)).await;

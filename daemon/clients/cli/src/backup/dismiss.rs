@@ -2,6 +2,7 @@
 
 use anyhow::ensure;
 use client::ApiClient;
+use management::places::HoldRelease;
 use workflows::backup::held;
 
 pub(super) const EXAMPLES: &str = "\
@@ -13,7 +14,7 @@ bramble backup ls shows how to restore it. Dismiss the loss once you have the fi
 need them. The schedule then removes that backup as it removes all others.";
 
 pub(super) async fn run(api_client: &ApiClient, volume: &str) -> anyhow::Result<()> {
-    let released = held::dismiss_loss(api_client, volume).await?;
+    let released = held::release(api_client, &HoldRelease::Loss(volume.to_owned())).await?;
     ensure!(
         !released.is_empty(),
         "no loss of files is recorded for {volume}: see bramble backup ls"

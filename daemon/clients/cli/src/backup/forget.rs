@@ -8,6 +8,7 @@ use clap::Args;
 use client::ApiClient;
 use management::BackupListing;
 use management::api;
+use management::places::HoldRelease;
 use model::Snapshot;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -117,7 +118,7 @@ pub(super) async fn run(api_client: &ApiClient, arguments: &Forget) -> anyhow::R
     }
     let removed = places.iter().flat_map(|(_, chosen)| chosen);
     let ids = Vec::from_iter(removed.map(|one| one.id.clone()));
-    held::forget(api_client, &ids).await?;
+    held::release(api_client, &HoldRelease::Removed(ids.clone())).await?;
     println!("They are removed. The next scheduled backups free their space.");
     Ok(())
 }

@@ -5,8 +5,8 @@ use super::{key, schedule};
 use crate::question;
 use anyhow::Context as _;
 use client::ApiClient;
+use management::places::PlaceStatus;
 use model::BackupPlace;
-use model::settings::backup::FOREIGN;
 use serde_json::Value;
 use workflows::backup::Settings;
 use workflows::backup::repository::{attach, open, settings_for};
@@ -50,7 +50,9 @@ pub(super) async fn init(
         .await?
         .context("wrong key for this repository; nothing was changed")?;
     let stranger = opened.of_others.as_ref().and_then(|listing| listing.stranger());
-    FOREIGN.set(&mut settings.labels, stranger.map(|last| last.time.clone()));
+    PlaceStatus::edit_labels(&mut settings.labels, |status| {
+        status.foreign_backup = stranger.map(|last| last.time.clone());
+    });
     // New credentials for the same place don't turn on a schedule that the owner has turned off.
     let is_known = Settings::read(api_client)
         .await

@@ -5,8 +5,8 @@ use crate::terminal::size;
 use crate::{Output, print_json};
 use client::ApiClient;
 use management::BackupListing;
-use model::settings::backup::HELD;
-use model::{BackupPlace, ConditionKind, HeldSnapshots, Snapshot, SnapshotTag, first_names, is_being_filled};
+use management::places::HeldSnapshots;
+use model::{BackupPlace, ConditionKind, Snapshot, SnapshotTag, first_names, is_being_filled};
 use workflows::backup::Settings;
 use workflows::volume::Known;
 
@@ -17,7 +17,7 @@ pub(super) async fn list(api_client: &ApiClient, place: BackupPlace, output: Out
         return print_json(all);
     }
     let places = Settings::all(api_client).await?;
-    let held = HELD.get(&places[0].labels).unwrap_or_default();
+    let held = places[0].status().held;
     let widest = |of: fn(&Snapshot) -> &str| {
         all.iter()
             .map(|one| of(one).chars().count())

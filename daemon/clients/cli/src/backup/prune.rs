@@ -4,7 +4,7 @@ use crate::operation::carry_out;
 use anyhow::ensure;
 use client::ApiClient;
 use management::{Backup, OperationSpec};
-use model::settings::backup::{APPEND_ONLY, SCHEDULE};
+use model::settings::backup::SCHEDULE;
 use model::{BackupPlace, Keep};
 use workflows::backup::Settings;
 
@@ -32,7 +32,7 @@ pub(super) async fn run(api_client: &ApiClient, place: BackupPlace) -> anyhow::R
     carry_out(api_client, &OperationSpec::Backup(spec)).await?;
     let settings = Settings::of(api_client, place).await?;
     ensure!(
-        !APPEND_ONLY.is_set(&settings.labels),
+        !settings.status().is_append_only,
         "nothing was removed: {} is still append-only. Allow deleting there, and run this command again",
         settings.public_location()
     );
@@ -41,7 +41,7 @@ pub(super) async fn run(api_client: &ApiClient, place: BackupPlace) -> anyhow::R
 
 /// Says how to prune a place, if that is append-only.
 pub(super) fn print_advice(settings: &Settings) {
-    if APPEND_ONLY.is_set(&settings.labels) {
+    if settings.status().is_append_only {
         println!("\n{}", settings.place.append_only_advice());
     }
 }

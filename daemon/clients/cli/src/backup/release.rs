@@ -3,6 +3,7 @@
 use anyhow::ensure;
 use clap::Args;
 use client::ApiClient;
+use management::places::HoldRelease;
 use model::AppSnapshot;
 use workflows::backup::held;
 
@@ -26,7 +27,12 @@ pub(super) struct Release {
 
 pub(super) async fn run(api_client: &ApiClient, arguments: &Release) -> anyhow::Result<()> {
     let Release { volumes, all } = arguments;
-    let released = held::release(api_client, |one| *all || volumes.contains(&one.volume)).await?;
+    let wish = if *all {
+        HoldRelease::AllPassedOver
+    } else {
+        HoldRelease::PassedOver(volumes.clone())
+    };
+    let released = held::release(api_client, &wish).await?;
     print(&released);
     for name in volumes {
         ensure!(

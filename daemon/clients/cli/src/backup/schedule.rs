@@ -3,7 +3,7 @@
 use client::ApiClient;
 use model::Keep;
 use model::settings::Value as _;
-use model::settings::backup::{FAILED, LAST, SCHEDULE, UNFINISHED, daily};
+use model::settings::backup::{SCHEDULE, daily};
 use std::path::Path;
 use workflows::backup::repository::Opened;
 use workflows::backup::{Settings, schedule};
@@ -98,9 +98,10 @@ pub(super) fn describe_place(first: &Settings, place: &Settings) -> String {
         None => format!("on the schedule {schedule}"),
     };
     text += &format!(", {}", Keep::in_words(Keep::of(&first.labels)));
-    match (LAST.get(&place.labels), FAILED.get(&place.labels)) {
+    let status = place.status();
+    match (status.last_start, status.failure) {
         (Some(last), Some(reason)) => text + &format!("\nThe last backup, at {last}, failed: {reason}"),
-        (Some(last), None) if UNFINISHED.is_set(&place.labels) => {
+        (Some(last), None) if status.is_unfinished => {
             text + &format!("\nThe backup started at {last} is under way: see bramble operation ls")
         }
         (Some(last), None) => text + &format!("; the last one was at {last}"),
@@ -126,8 +127,8 @@ mod tests {
         let schedule = (SCHEDULE.label, "CRON_TZ=UTC 0 3 * * *");
         for (label, value) in [
             schedule,
-            (LAST.label, "2026-12-01T03:00:00Z"),
-            (UNFINISHED.label, "true"),
+            ("bramble.backup.last", "2026-12-01T03:00:00Z"),
+            ("bramble.backup.unfinished", "true"),
         ] {
             settings.labels.insert(label.to_owned(), value.to_owned());
         }

@@ -6,10 +6,11 @@ use crate::app_settings::{Edit, Setting, variables};
 use crate::form::{Fields, Reply};
 use crate::html::app_settings::mistakes;
 use crate::names::Names;
-use crate::refusal::{Refusal, readable};
+use crate::refusal::Refusal;
 use crate::{consent, image, port_notes, start};
 use axum::http::Method;
 use client::ApiClient;
+use management::diagnosis::readable;
 use management::{
     Consequence, DeployedService, Deployment, DeploymentRemark, DeploymentReview, ServiceRevision, Verdict,
     api,

@@ -7,6 +7,7 @@ use crate::place::link;
 use crate::refusal::{Refusal, at, mistake, of_workflow};
 use client::ApiClient;
 use management::api;
+use management::places::HoldRelease;
 use management::{
     Backup, LostWish, OperationSpec, Rehearse, RestoreNoticeKind, RestorePlan, RestoreSubject, RestoreWish,
     VolumeWish,
@@ -24,13 +25,14 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         "set-up" | "introduce" | "share" => return Box::pin(set_up(client, form)).await,
         "restore-cluster" => return Box::pin(restore_cluster(client, form)).await,
         "release" => {
-            let volume = form.required("volume")?;
-            let released = workflows::backup::held::release(client, |one| one.volume == volume).await;
+            let wish = HoldRelease::PassedOver(vec![form.required("volume")?.to_owned()]);
+            let released = workflows::backup::held::release(client, &wish).await;
             released.map_err(of_workflow)?;
             return Ok("Those backups now expire as all others do.".into());
         }
         "dismiss-loss" => {
-            let released = workflows::backup::held::dismiss_loss(client, form.required("volume")?).await;
+            let wish = HoldRelease::Loss(form.required("volume")?.to_owned());
+            let released = workflows::backup::held::release(client, &wish).await;
             released.map_err(of_workflow)?;
             return Ok("The backups from before the loss now expire as all others do.".into());
         }

@@ -10,8 +10,9 @@ use crate::boards::{Level, size};
 use crate::lookups::Query;
 use crate::place::link;
 use crate::view::View;
+use management::places::PlaceStatus;
 use maud::{Markup, html};
-use model::settings::backup::{APPEND_ONLY, FOREIGN, HELD, REPOSITORY, SCHEDULE, daily};
+use model::settings::backup::{REPOSITORY, SCHEDULE, daily};
 use model::{BackupPlace, ConditionKind, Keep, Labels, Secret, SubjectKind};
 use std::collections::BTreeMap;
 use workflows::backup::schedule::USUAL_TIME;
@@ -87,9 +88,10 @@ fn overview(view: &View<'_>, labels: &Labels) -> Markup {
         .iter()
         .find(|secret| secret.spec.name == BackupPlace::Second.secret());
     let second_place = second.and_then(|secret| REPOSITORY.get(&secret.spec));
+    let status = PlaceStatus::of_labels(labels);
     html! {
         (conditions::section(view, "attention", false, &is_shown))
-        @if view.is_admin() && FOREIGN.is_set(labels) && let Ok(mut all) = snapshots(view) {
+        @if view.is_admin() && status.foreign_backup.is_some() && let Ok(mut all) = snapshots(view) {
             ({ all.reverse(); Target(TO, &[]).form("stranger-form", "card fields", repository::offer(&all, &|time| view.time(time))) })
         }
         div.card #facts {
@@ -98,8 +100,8 @@ fn overview(view: &View<'_>, labels: &Labels) -> Markup {
                 @if let Some(place) = second_place.filter(|_| view.is_admin()) { (fact("Second place", &without_login(&place))) }
                 (fact("Schedule", &schedule))
             }
-            @if APPEND_ONLY.is_set(labels) { p.note { (BackupPlace::First.append_only_advice()) } }
-            @if second.is_some_and(|secret| APPEND_ONLY.is_set(&secret.spec)) { p.note { (BackupPlace::Second.append_only_advice()) } }
+            @if status.is_append_only { p.note { (BackupPlace::First.append_only_advice()) } }
+            @if second.is_some_and(|secret| PlaceStatus::of_labels(&secret.spec).is_append_only) { p.note { (BackupPlace::Second.append_only_advice()) } }
             @if view.is_admin() {
                 (Target(TO, &[]).buttons("run", &[("run", "Back up now"), ("check", "Check the backups")]))
                 (fold("schedule", "Change the schedule …", html! {
@@ -275,7 +277,7 @@ fn restore(view: &View<'_>, name: &str, (place, snapshot): &(BackupPlace, Snapsh
     let held = view
         .secrets()
         .ok()
-        .and_then(|secrets| HELD.get(settings(&secrets)?));
+        .and_then(|secrets| Some(PlaceStatus::of_labels(settings(&secrets)?).held));
     let loss = held.and_then(|held| held.loss_notice(snapshot));
     html! {
         @if let Some(loss) = loss { p.note { (loss) } }

@@ -5,12 +5,12 @@ use super::parts::{self, fact, fold, joined, note_class};
 use super::usage::summary;
 use crate::app::{App, Member, Object};
 use crate::cluster::Container;
-use crate::failure::Remedy;
 use crate::place::link;
 use crate::rows::{Port, Row};
 use crate::tasks;
 use crate::view::View;
 use management::ClusterUsage;
+use management::diagnosis::TaskRemedy;
 use maud::{Markup, html};
 use model::Service;
 
@@ -24,14 +24,14 @@ pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Mark
     let edit = link(&["apps", app.name, if app.is_stack() { "file" } else { "settings" }]);
     let steps = match row.remedy {
         None => vec![],
-        Some(Remedy::Boards) => vec![(link(&["boards"]), "See the boards")],
-        Some(Remedy::Storage) => vec![(link(&["apps", app.name]), "See its data")],
-        Some(Remedy::Image) if view.may_deploy() => vec![(edit, "Change the image")],
-        Some(Remedy::Login) if view.may_deploy() => vec![
+        Some(TaskRemedy::Boards) => vec![(link(&["boards"]), "See the boards")],
+        Some(TaskRemedy::Storage) => vec![(link(&["apps", app.name]), "See its data")],
+        Some(TaskRemedy::Image) if view.may_deploy() => vec![(edit, "Change the image")],
+        Some(TaskRemedy::Login) if view.may_deploy() => vec![
             (edit, "Change the image"),
             (link(&["settings", "secrets"]), "Log in"),
         ],
-        Some(Remedy::Settings) if view.may_deploy() => vec![(edit, "Edit the app")],
+        Some(TaskRemedy::Settings) if view.may_deploy() => vec![(edit, "Edit the app")],
         Some(_) => vec![(link(&["apps", app.name, "log", &row.id]), "Read the log")],
     };
     html! {

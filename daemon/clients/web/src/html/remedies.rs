@@ -5,8 +5,8 @@ use super::{backups, full, member, storage, whole_app};
 use crate::place::link;
 use crate::view::View;
 use management::api;
+use management::places::PlaceStatus;
 use maud::{Markup, html};
-use model::settings::backup::HELD;
 use model::{Condition, Remedy, RemedyAction as Action, Service, SubjectKind};
 
 const LOSS_DISMISSED: &str = "The backups from before the loss expire as all others do. They may have the only copy of the missing files.";
@@ -120,7 +120,7 @@ fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Reme
 fn release(view: &View<'_>, id: &str, volume: &str) -> Markup {
     let held = match view.secrets() {
         Ok(secrets) => backups::settings(&secrets)
-            .and_then(|labels| HELD.get(labels))
+            .map(|labels| PlaceStatus::of_labels(labels).held)
             .unwrap_or_default(),
         Err(note) => return note,
     };

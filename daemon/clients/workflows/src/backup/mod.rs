@@ -3,6 +3,7 @@
 pub mod disaster_recovery;
 pub mod held;
 pub mod key;
+mod previous_release;
 pub mod repository;
 pub mod schedule;
 mod settings;

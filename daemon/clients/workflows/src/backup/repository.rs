@@ -5,7 +5,8 @@ use super::snapshots;
 use super::{job, key};
 use client::ApiClient;
 use management::BackupListing;
-use model::settings::backup::{APPEND_ONLY, ID};
+use management::places::PlaceStatus;
+use model::settings::backup::ID;
 use model::{BackupPlace, Keep};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -89,7 +90,9 @@ pub async fn open(
         return Ok(None);
     }
     ID.set(&mut settings.labels, made.id);
-    APPEND_ONLY.set(&mut settings.labels, made.append_only.then_some(true));
+    PlaceStatus::edit_labels(&mut settings.labels, |status| {
+        status.is_append_only = made.append_only
+    });
     let listing = match made.created {
         true => None,
         false => Some(snapshots::list(api_client, settings).await?),

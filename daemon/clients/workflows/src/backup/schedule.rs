@@ -4,9 +4,8 @@ use super::repository::Opened;
 use super::settings::Settings;
 use anyhow::{Context as _, bail};
 use client::ApiClient;
-use model::settings::backup::{
-    FAILED, FAILURES, FOREIGN, LAST, NOT_BEFORE, SCHEDULE, START_DELAY, UNFINISHED,
-};
+use management::places::PlaceStatus;
+use model::settings::backup::{NOT_BEFORE, SCHEDULE, START_DELAY};
 use model::{Keep, Labels, Timestamp};
 
 /// The time of the nightly backup that a new place gets.
@@ -33,9 +32,9 @@ pub async fn set_up(api_client: &ApiClient, zone: &str, opened: &Opened) -> anyh
 
 /// The owner has not asked for this schedule, so it prunes no existing backups, and still waits at another cluster's place.
 fn add_default(labels: &mut Labels, schedule: String, start: Timestamp, has_own_backups: bool) {
-    let foreign = FOREIGN.get(labels);
+    let foreign = PlaceStatus::of_labels(labels).foreign_backup;
     change_labels(labels, Some(schedule), None);
-    FOREIGN.set(labels, foreign);
+    PlaceStatus::edit_labels(labels, |status| status.foreign_backup = foreign);
     NOT_BEFORE.set(labels, Some(start));
     if has_own_backups {
         Keep::store(None, labels);
@@ -62,16 +61,12 @@ pub async fn set(
 ///
 /// Without `keep`, the retention is unchanged: a shorter default would make the next backup delete backups that the user still wants.
 fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<Keep>) {
-    for label in [
-        LAST.label,
-        NOT_BEFORE.label,
-        FAILED.label,
-        FAILURES.label,
-        UNFINISHED.label,
-        FOREIGN.label,
-    ] {
-        labels.remove(label);
-    }
+    NOT_BEFORE.set(labels, None);
+    PlaceStatus::edit_labels(labels, |status| {
+        status.clear_attempts();
+        status.foreign_backup = None;
+    });
+
     if schedule.is_some() {
         let is_first = !SCHEDULE.is_set(labels) && Keep::of(labels).is_none();
         if let Some(keep) = keep.or(is_first.then_some(Keep::DEFAULT)) {
@@ -131,14 +126,17 @@ mod tests {
     fn the_default_schedule_leaves_existing_backups_alone() {
         for (has_own_backups, keep) in [(false, Some(Keep::DEFAULT)), (true, None)] {
             let mut labels = Labels::new();
-            FOREIGN.set(&mut labels, Some("then".to_owned()));
+            PlaceStatus::edit_labels(&mut labels, |status| {
+                status.foreign_backup = Some("then".to_owned())
+            });
             add_default(
                 &mut labels,
                 "@daily".to_owned(),
                 Timestamp::UNIX_EPOCH,
                 has_own_backups,
             );
-            assert!(SCHEDULE.is_set(&labels) && FOREIGN.is_set(&labels) && NOT_BEFORE.is_set(&labels));
+            assert!(SCHEDULE.is_set(&labels) && NOT_BEFORE.is_set(&labels));
+            assert!(PlaceStatus::of_labels(&labels).foreign_backup.is_some());
             change_labels(&mut labels, Some("@hourly".to_owned()), None);
             assert_eq!((Keep::of(&labels), NOT_BEFORE.get(&labels)), (keep, None));
         }

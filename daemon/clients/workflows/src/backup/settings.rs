@@ -4,6 +4,7 @@ use anyhow::Context as _;
 use client::{ApiClient, status};
 use http::Method;
 use management::api;
+use management::places::PlaceStatus;
 use model::settings::backup::{self, REPOSITORY};
 use model::{BackupPlace, Labels, Secret, SecretSpec};
 use serde_json::{Value, json};
@@ -18,7 +19,7 @@ pub struct Settings {
     pub key: String,
     /// The credentials for the repository's server; null for a disk.
     pub access: Value,
-    /// The secret's labels, with the schedule and its state.
+    /// The secret's labels, with the schedule and the status.
     pub labels: Labels,
     secret: Secret,
 }
@@ -76,6 +77,11 @@ impl Settings {
             Err(error) if status(&error).is_some_and(|status| status != 404) => Err(error),
             Err(_) => Ok(vec![first]),
         }
+    }
+
+    /// What the leader remembers about the place.
+    pub fn status(&self) -> PlaceStatus {
+        PlaceStatus::of_labels(&self.labels)
     }
 
     /// The location without the user and password of its URL.

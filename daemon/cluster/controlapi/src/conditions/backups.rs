@@ -1,10 +1,9 @@
-//! Conditions of backups. The leader records the state of scheduled backups in the labels of the backup secret.
+//! Conditions of backups. Most follow from the status of their places.
 
 use crate::ClusterView;
 use management::is_of_rehearsal;
-use model::settings::backup::{
-    DAMAGED, FAILED, FOREIGN, LAST, REPOSITORY, SCHEDULE, UNFINISHED, UNREPAIRED, counted_from,
-};
+use management::places::PlaceStatus;
+use model::settings::backup::{REPOSITORY, SCHEDULE, counted_from};
 use model::{
     BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, Notice, RemedyAction, Secret,
     Subject, Timestamp, is_being_filled, notice,
@@ -26,10 +25,11 @@ pub(super) fn conditions(cluster: &ClusterView) -> impl Iterator<Item = Conditio
         .into_iter()
         .filter_map(|place| Some((place, secret(place).zip(first)?)))
     {
-        let of_schedule = of_other_cluster(own).or_else(|| of_schedule(cluster, place, own, first));
+        let status = cluster.view.place_status(place);
+        let of_schedule = of_other_cluster(&status).or_else(|| of_schedule(cluster, place, own, first));
         found.extend([
             of_schedule,
-            of_damage(place, own),
+            of_damage(place, &status),
             of_shared_disk(cluster, place, own),
         ]);
     }
@@ -71,8 +71,8 @@ fn of_untrusted_worker(node: &Node, volumes: &[String]) -> Condition {
     Condition::new(ConditionKind::BackupLeftOut, text).advise(node.trust_advice())
 }
 
-fn of_other_cluster(secret: &Secret) -> Option<Condition> {
-    let time: Timestamp = FOREIGN.get(&secret.spec)?.parse().ok()?;
+fn of_other_cluster(status: &PlaceStatus) -> Option<Condition> {
+    let time: Timestamp = status.foreign_backup.as_ref()?.parse().ok()?;
     let text = format!(
         "scheduled backups wait: their place has the backups of another cluster, last saved on {}",
         time.strftime("%Y-%m-%d")
@@ -110,13 +110,13 @@ fn of_shared_disk(cluster: &ClusterView, place: BackupPlace, secret: &Secret) ->
     (!names.is_empty()).then(|| Condition::new(ConditionKind::BackupSharesDisk, text).advise(advice))
 }
 
-fn of_damage(place: BackupPlace, secret: &Secret) -> Option<Condition> {
-    let damage = DAMAGED.get(&secret.spec)?;
+fn of_damage(place: BackupPlace, status: &PlaceStatus) -> Option<Condition> {
+    let damage = status.damage.as_ref()?;
     let condition = Condition::new(
         ConditionKind::BackupDamaged,
         format!("the last check{} found damage: {damage}", place.suffix()),
     );
-    Some(condition.advise(match UNREPAIRED.is_set(&secret.spec) {
+    Some(condition.advise(match status.is_unrepaired {
         true => {
             "the repair failed, so new backups may lack files too: allow deleting if the server is append-only, run bramble backup \
              check, then bramble backup"
@@ -136,8 +136,9 @@ fn of_schedule(
     if schedule.is_none() && !place.is_first() {
         return None;
     }
-    let last = LAST.get(&secret.spec);
-    if let Some(reason) = FAILED.get(&secret.spec) {
+    let status = cluster.view.place_status(place);
+    let last = status.last_start;
+    if let Some(reason) = &status.failure {
         let failed = Condition::new(
             ConditionKind::BackupFailed,
             format!("the last scheduled backup{} failed: {reason}", place.suffix()),
@@ -149,14 +150,14 @@ fn of_schedule(
         );
     }
     let schedule = Schedule::parse(&schedule?).ok()?;
-    let began = counted_from(secret, first, cluster.now);
-    let (due, limit) = match UNFINISHED.get(&secret.spec) {
-        Some(_) => (began, DURATION_LIMIT),
+    let began = counted_from(secret, last, first, cluster.now);
+    let (due, limit) = if status.is_unfinished {
+        (began, DURATION_LIMIT)
+    } else if cluster.view.operations().any(|one| !one.status.state.has_ended()) {
         // It waits for the backup at the other place, or for the restore of the cluster.
-        None if cluster.view.operations().any(|one| !one.status.state.has_ended()) => {
-            (schedule.after(began)?, DURATION_LIMIT)
-        }
-        None => (schedule.after(began)?, START_GRACE),
+        (schedule.after(began)?, DURATION_LIMIT)
+    } else {
+        (schedule.after(began)?, START_GRACE)
     };
     (cluster.seconds_since(due) > limit).then(|| {
         let overdue = Condition::new(

@@ -1,7 +1,8 @@
 //! Conditions of volumes whose backups are held for the owner, while their repository is one of the places.
 
 use crate::ClusterView;
-use model::{BackupPlace, Condition, ConditionKind, HeldSnapshot, RemedyAction, Subject, size_in_words};
+use management::places::HeldSnapshot;
+use model::{BackupPlace, Condition, ConditionKind, RemedyAction, Subject, size_in_words};
 use std::collections::BTreeMap;
 
 const TIME: &str = "%Y-%m-%d %H:%M UTC";

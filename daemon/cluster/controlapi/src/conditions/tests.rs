@@ -232,6 +232,7 @@ fn the_wait_for_a_database_is_a_hint_until_it_stalls_or_the_database_is_stopped(
     cluster.task(1, 10, TaskState::Pending, |task| {
         failing("waits for service postgres, of which no task runs", 0)(task);
         task.status.reason = Some(model::errdefs::Reason::WaitsForService);
+        task.status.awaited = Some("postgres".to_owned());
     });
     assert_eq!(
         cluster.one(Starting, 600).message,

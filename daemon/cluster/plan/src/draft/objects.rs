@@ -45,7 +45,7 @@ pub struct Draft<'a> {
     /// The store's services. The cache has those that the rules see ([`holds`]).
     committed: Table<Service>,
     /// The secrets of backups whose labels were changed.
-    backup_secrets: BTreeMap<model::BackupPlace, model::Secret>,
+    edited_places: BTreeMap<model::BackupPlace, settings::EditedPlace>,
     tried_releases: Table<TriedRelease>,
     /// Made in this plan, by service.
     new_tasks: BTreeMap<ServiceId, usize>,
@@ -113,7 +113,7 @@ impl<'a> Draft<'a> {
             rng,
             cache,
             committed: Service::table(view).clone(),
-            backup_secrets: BTreeMap::new(),
+            edited_places: BTreeMap::new(),
             tried_releases: TriedRelease::table(view).clone(),
             new_tasks: BTreeMap::new(),
             all_new_tasks: 0,

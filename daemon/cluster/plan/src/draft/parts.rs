@@ -10,6 +10,7 @@
 //! 4. Tasks that are forgotten, last: their successors are there by then.
 //!
 //! In a plan that changes an operation, all changes but those of tasks go together: the operation's commit is atomic.
+//! The status of a place of backups always goes with the place's secret, whose version guards that status.
 //!
 //! A task too large for any transaction is stored without its spec, as rejected: `docker service ps` shows why, and it is retried like
 //! any failed task.
@@ -165,6 +166,7 @@ fn units(changes: Transaction) -> VecDeque<Vec<Change>> {
     for change in changes.changes {
         match &change {
             _ if has_operation && !matches!(change.key(), Key::Task(_)) => together.push(change),
+            _ if matches!(change.key(), Key::Secret(_) | Key::PlaceRecord(_)) => together.push(change),
             Change::Create(Object::Task(task)) | Change::Update(Object::Task(task)) => {
                 let group = groups.entry(task.service_id.clone()).or_default();
                 let slot_key = group.places.entry(SlotKey::of(task)).or_default();

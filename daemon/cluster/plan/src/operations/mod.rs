@@ -149,7 +149,9 @@ pub fn check_operation(
     now: Timestamp,
     rng: &mut impl Rng,
 ) -> Result<Notice, String> {
-    check_spec(&Draft::new(view, reports, now, rng), spec)
+    let draft = Draft::new(view, reports, now, rng);
+    claims::check_imports(&draft, spec.volumes())?;
+    check_spec(&draft, spec)
 }
 
 /// A backup that waits for its turn, and will save all that a new operation with this spec would.

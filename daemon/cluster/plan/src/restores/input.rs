@@ -1,10 +1,10 @@
 //! What the chooser reads: the cluster's objects, and the answers to its inquiries.
 
+use management::places::HeldSnapshots;
 use management::{AppStatus, BackupListing, Operation};
 use model::errdefs::Error;
 use model::{
-    BackupPlace, HeldSnapshots, LocalMount, LocalVolume, Node, NodeId, ReplicatedVolume, Service, Task,
-    VolumeReport,
+    BackupPlace, LocalMount, LocalVolume, Node, NodeId, ReplicatedVolume, Service, Task, VolumeReport,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;

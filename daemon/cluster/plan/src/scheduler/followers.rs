@@ -136,8 +136,8 @@ fn check(draft: &Draft<'_>, tasks: &Tasks, target: &NodeId) -> Result<(), String
         let waits_for = service.and_then(|service| {
             dependencies::waits_for(draft, &service.spec, &draft.label_options(&service.id))
         });
-        if let Some((waits_for, _)) = waits_for {
-            return Err(format!("{name}: {waits_for}"));
+        if let Some(unmet) = waits_for {
+            return Err(format!("{name}: {}", unmet.why));
         }
     }
     let tasks = tasks

@@ -84,12 +84,12 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     for ((is_free, service, _), mut tasks) in groups {
         let label_options = draft.label_options(&service);
         let service = draft.service(&service).cloned();
-        if let Some((why, reason)) =
+        if let Some(unmet) =
             service.and_then(|service| dependencies::waits_for(draft, &service.spec, &label_options))
         {
             tasks
                 .iter()
-                .for_each(|task| refuse(draft, task, why.clone(), reason));
+                .for_each(|task| await_dependency(draft, task, &unmet));
             continue;
         }
         tasks.sort_by(|a, b| (a.meta.created_at, a.slot, &a.id).cmp(&(b.meta.created_at, b.slot, &b.id)));
@@ -328,13 +328,32 @@ fn assign(
     });
 }
 
+/// A missing service or a cycle is an error, and has no reason.
+fn await_dependency(draft: &mut Draft<'_>, task: &Task, unmet: &dependencies::Unmet) {
+    let reason = unmet.awaited.as_ref().map(|_| errdefs::Reason::WaitsForService);
+    leave_unplaced(draft, task, unmet.why.clone(), reason, unmet.awaited.clone());
+}
+
 fn refuse(draft: &mut Draft<'_>, task: &Task, err: String, reason: Option<errdefs::Reason>) {
-    if task.status.err.as_deref() == Some(err.as_str()) && task.status.reason == reason {
+    leave_unplaced(draft, task, err, reason, None);
+}
+
+fn leave_unplaced(
+    draft: &mut Draft<'_>,
+    task: &Task,
+    err: String,
+    reason: Option<errdefs::Reason>,
+    awaited: Option<String>,
+) {
+    let status = &task.status;
+    if status.err.as_deref() == Some(err.as_str()) && status.reason == reason && status.awaited == awaited {
         return;
     }
+
     let now = draft.now;
     draft.edit_task(&task.id, |task| {
         (task.status.err, task.status.reason) = (Some(err.clone()), reason);
+        task.status.awaited = awaited;
         task.status.timestamp = now;
     });
     let task = slots::name(draft, task);

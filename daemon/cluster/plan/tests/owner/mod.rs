@@ -103,7 +103,8 @@ fn take_step(home: &mut Home, seed: u64, steps: &[(&str, Step)], rng: &mut StdRn
     println!("seed {seed}: {name}");
     step(home, rng);
 
-    // No decision may depend on the operations that the history happens to keep.
+    // No decision may depend on a sentence, or on the operations that the history happens to keep.
+    disks::scramble_sentences(&mut home.simulated);
     if rng.random_bool(0.3) {
         disks::flush_history(&mut home.simulated);
     }
@@ -348,6 +349,18 @@ fn interrupt_import(home: &mut Home, _: &mut StdRng) {
         ..blog.into()
     };
     let refusal = submit(Request::CreateService(Box::new(create))).unwrap_err();
+    assert_eq!(refusal, import.refusal("posts"));
+
+    // The command would go on copying to the board that the volume has left.
+    let away = OperationSpec::Move(Move {
+        volumes: vec!["posts".to_owned()],
+        ..Move::default()
+    });
+    let refusal = submit(Request::CreateOperation(
+        "m".repeat(25).as_str().into(),
+        Box::new(away),
+    ))
+    .unwrap_err();
     assert_eq!(refusal, import.refusal("posts"));
 
     submit(edit(Edit::Remove)).unwrap();

@@ -370,6 +370,32 @@ pub fn flush_history(simulated: &mut SimulatedCluster) {
     simulated.settle();
 }
 
+/// Rewords all that the store says about ended operations and tasks, as another release might.
+pub fn scramble_sentences(simulated: &mut SimulatedCluster) {
+    let scramble = |text: &mut String| *text = "lorem ipsum".to_owned();
+    let mut transaction = Transaction::new();
+
+    for old in simulated.view.operations().filter(|one| !one.is_active()) {
+        let mut new = Operation::clone(old);
+        scramble(&mut new.title);
+        new.status.error.iter_mut().for_each(scramble);
+        new.status.notes.iter_mut().for_each(scramble);
+        if new != **old {
+            transaction.update(new);
+        }
+    }
+
+    for old in simulated.view.tasks().filter(|task| task.status.state.is_final()) {
+        let mut new = model::Task::clone(old);
+        scramble(&mut new.status.message);
+        new.status.err.iter_mut().for_each(scramble);
+        if new != **old {
+            transaction.update(new);
+        }
+    }
+    simulated.commit(&transaction);
+}
+
 /// Cancels the newest operation.
 pub fn cancel(simulated: &mut SimulatedCluster) -> Result<(), String> {
     let newest = simulated

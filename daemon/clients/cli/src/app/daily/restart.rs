@@ -4,6 +4,7 @@
 
 use super::check_started;
 use crate::app::name;
+use crate::app::remedy::ProgramFailure;
 use crate::app::rollout::POLL_INTERVAL;
 use crate::operation::patiently;
 use crate::question::confirm;
@@ -13,6 +14,7 @@ use apps::Program;
 use clap::Args;
 use client::ApiClient;
 use management::api::Call;
+use management::diagnosis::{Diagnosis, TaskRemedy};
 use model::{RestartCondition, Service, ServiceSpec, Task, TaskState};
 
 pub(super) const EXAMPLES: &str = "\
@@ -126,7 +128,7 @@ async fn replace_tasks(api: &ApiClient, app: &str, program: &Program) -> anyhow:
             Progress::Running if was_running => return Ok(()),
             Progress::Running => {}
             Progress::Waiting(reason) => show_progress(&format!("restarting {name}: {reason}")),
-            Progress::Failed(reason) => bail!("{reason}. See bramble app logs {app} {name}"),
+            Progress::Failed(cause, remedy) => bail!(ProgramFailure::new(cause, *remedy, app, name)),
         }
         was_running = now == Progress::Running;
     }
@@ -136,15 +138,17 @@ async fn replace_tasks(api: &ApiClient, app: &str, program: &Program) -> anyhow:
 enum Progress {
     Waiting(String),
     Running,
-    Failed(String),
+    Failed(String, TaskRemedy),
 }
 
 /// `round` is the `ForceUpdate` of the new tasks. Failures of older tasks don't count.
 fn progress(spec: &ServiceSpec, tasks: &[Task], round: u64) -> Progress {
     let (new, old): (Vec<&Task>, Vec<&Task>) = tasks.iter().partition(|task| task.spec.force_update >= round);
     let reason = |task: &Task| {
-        let text = task.status.err.as_deref().unwrap_or(task.status.state.as_str());
-        text.replace(char::is_control, " ")
+        let diagnosis = Diagnosis::of(task, &[]).map(|diagnosis| diagnosis.notice.text);
+        let text = diagnosis.as_deref().or(task.status.err.as_deref());
+        text.unwrap_or(task.status.state.as_str())
+            .replace(char::is_control, " ")
     };
     let has_ended = |task: &Task| {
         matches!(
@@ -153,10 +157,11 @@ fn progress(spec: &ServiceSpec, tasks: &[Task], round: u64) -> Progress {
         )
     };
     if let Some(failed) = new.iter().find(|task| has_ended(task) && !is_done(task)) {
-        return Progress::Failed(format!("the new task has ended: {}", reason(failed)));
+        let remedy = Diagnosis::of(failed, &[]).map_or(TaskRemedy::Log, |diagnosis| diagnosis.remedy);
+        return Progress::Failed(format!("the new task has ended: {}", reason(failed)), remedy);
     }
     if spec.task_template.force_update < round {
-        return Progress::Failed("the service was rolled back".to_owned());
+        return Progress::Failed("the service was rolled back".to_owned(), TaskRemedy::Log);
     }
     let is_live = |task: &Task| task.is_wanted() && !task.status.state.is_final();
     if let Some(starting) = new
@@ -192,6 +197,6 @@ mod tests {
         assert_eq!(of([(1, Running), (0, Failed)]), Progress::Running);
         assert!(matches!(of([(1, Running), (0, Running)]), Progress::Waiting(_)));
         assert!(matches!(of([(1, Starting), (1, Running)]), Progress::Waiting(_)));
-        assert!(matches!(of([(1, Running), (1, Failed)]), Progress::Failed(_)));
+        assert!(matches!(of([(1, Running), (1, Failed)]), Progress::Failed(..)));
     }
 }

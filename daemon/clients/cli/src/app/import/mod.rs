@@ -133,7 +133,7 @@ pub(super) async fn run(options: Box<Import>, cluster: &ApiClient) -> Result<()>
             .clone()
             .unwrap_or_else(|| apps::suggest_name(project)),
         // A file from another computer must not read this computer's files.
-        loader: Box::pin(Loader::confined_if_possible()).await,
+        loader: Box::pin(Loader::confined_if_possible()).await.or_board(cluster),
         cluster: cluster.clone(),
         reader: OnceCell::new(),
         engine,

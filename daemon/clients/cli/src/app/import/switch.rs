@@ -2,6 +2,7 @@
 
 use super::plan::Plan;
 use super::{Job, Signals};
+use crate::app::remedy::ProgramFailure;
 use crate::app::report;
 use crate::app::rollout::{self, Deployed};
 use crate::terminal::tell;
@@ -108,15 +109,9 @@ impl Job {
         let healthy = Box::pin(rollout::wait(&self.cluster, name, Some(deployed)));
         match timeout(Duration::from_secs(seconds.into()), healthy).await {
             // The advice is about a service that is about to be removed.
-            Ok(waited) => waited.map_err(|error| {
-                anyhow!(
-                    "{}",
-                    error
-                        .to_string()
-                        .split(rollout::SEE_LOGS)
-                        .next()
-                        .unwrap_or_default()
-                )
+            Ok(waited) => waited.map_err(|error| match error.downcast::<ProgramFailure>() {
+                Ok(failure) => anyhow!(failure.cause),
+                Err(other) => other,
             }),
             Err(_) => {
                 bail!("{name} has not become healthy in {seconds} seconds; --timeout gives it more time")

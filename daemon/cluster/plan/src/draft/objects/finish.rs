@@ -15,7 +15,7 @@ impl Draft<'_> {
         let mut changes = Transaction::new();
         self.finish_services(&mut changes);
         self.finish_data(&mut changes);
-        self.finish_backup_secrets(&mut changes);
+        self.finish_places(&mut changes);
         self.finish_tried_releases(&mut changes);
         changes.add_difference::<Network>(Network::table(self.view), &self.cache.networks, self.now);
         changes.add_difference::<App>(App::table(self.view), &self.cache.apps, self.now);

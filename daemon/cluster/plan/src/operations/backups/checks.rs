@@ -4,7 +4,6 @@ use super::{add_failure, on_leader, records};
 use crate::draft::Draft;
 use crate::operations::{Failure, Next, Outcome};
 use management::{Action, BackupOutput, BackupStep, FailureKind, Operation, Phase};
-use model::settings::backup::{DAMAGED, UNREPAIRED};
 use model::{BackupPlace, first_names};
 
 /// The rule of `bramble backup check`, which reads one place after the other.
@@ -65,9 +64,11 @@ pub(in crate::operations) fn record_damage(
         )),
     };
     // Damage that was not repaired is still there when another share of the data is read.
-    if !(checked.is_share && draft.backup_setting(place, UNREPAIRED).is_some()) {
-        draft.set_backup_setting(place, DAMAGED, summary);
-        draft.set_backup_setting(place, UNREPAIRED, checked.is_unrepaired.then_some(true));
+    if !(checked.is_share && draft.place_status(place).is_unrepaired) {
+        draft.edit_place_status(place, |status| {
+            status.damage = summary;
+            status.is_unrepaired = checked.is_unrepaired;
+        });
     }
     for name in &damaged {
         records::edit(draft, name, |records| records[place as usize] = None);

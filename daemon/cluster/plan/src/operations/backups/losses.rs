@@ -7,12 +7,10 @@ use super::{records, steps};
 use crate::draft::Draft;
 use crate::operations::add_note;
 use jiff::SignedDuration;
+use management::places::{HeldSnapshot, SavedSize, SizeBaseline, SizeBaselines, SizedBackup};
 use management::{Operation, OperationSpec, SavedVolume, Step};
-use model::settings::backup::{BASELINES, HELD, ID, KEEP, RETENTION};
-use model::{
-    AppSnapshot, BackupPlace, HeldSnapshot, Keep, SavedSize, SizeBaseline, SizeBaselines, SizedBackup,
-    is_anonymous_name,
-};
+use model::settings::backup::{ID, KEEP, RETENTION};
+use model::{AppSnapshot, BackupPlace, Keep, is_anonymous_name};
 use spec::LabelOptions;
 use state::Format;
 use std::cmp::Reverse;
@@ -113,9 +111,7 @@ pub(super) fn detect(draft: &mut Draft<'_>, operation: &mut Operation, step: &St
     }
     let (place, shares) = (operation.spec.backup_place(), steps::shares(step));
     let repository = draft.backup_setting(place, ID).unwrap_or_default();
-    let mut baselines = draft
-        .backup_setting(BackupPlace::First, BASELINES)
-        .unwrap_or_default();
+    let mut baselines = draft.place_status(BackupPlace::First).baselines.clone();
     let is_recorded = |name: &str| {
         BackupPlace::ALL
             .into_iter()
@@ -159,7 +155,7 @@ pub(super) fn detect(draft: &mut Draft<'_>, operation: &mut Operation, step: &St
         }
         held.extend(before_loss);
     }
-    draft.set_backup_setting(BackupPlace::First, BASELINES, baselines.into_setting());
+    draft.edit_place_status(BackupPlace::First, |status| status.baselines = baselines);
     if !held.is_empty() {
         hold(draft, held);
     }
@@ -167,9 +163,8 @@ pub(super) fn detect(draft: &mut Draft<'_>, operation: &mut Operation, step: &St
 
 fn hold(draft: &mut Draft<'_>, snapshots: Vec<HeldSnapshot>) {
     let first = BackupPlace::First;
-    let mut held = draft.backup_setting(first, HELD).unwrap_or_default();
-    held.insert(snapshots);
-    draft.set_backup_setting(first, HELD, held.into_setting());
+    draft.edit_place_status(first, |status| status.held.insert(snapshots));
+
     // A board on trial may return to a release that knows no holds, and that prunes nothing without KEEP.
     if draft.manager_before(Format::Claims).is_some() {
         let keep = draft

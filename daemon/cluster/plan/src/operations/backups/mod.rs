@@ -28,7 +28,6 @@ use management::{
     Action, Backup, BackupOutput, BackupStatus, BackupStep, FailureKind, Operation, OperationSpec, Phase,
     SavedApp, SavedVolume, Step, is_of_rehearsal,
 };
-use model::settings::backup::APPEND_ONLY;
 use model::{
     BackupPlace, Contents, LocalCopy, LocalVolume, Node, NodeId, Notice, OperationId, ReplicatedVolume,
     is_being_filled, notice,
@@ -218,14 +217,14 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step:
     };
     if operation.status.phase == Phase::Checking {
         checks::record_damage(draft, spec.place, &output);
-        // Not a failure: this backup repairs the damage, and a retry would clear the label within the hour.
+        // Not a failure: this backup repairs the damage, and a retry would clear the finding within the hour.
         return output
             .failures
             .into_iter()
             .for_each(|line| add_note(&mut operation.status, line));
     }
     if operation.status.phase == Phase::Pruning {
-        draft.set_backup_setting(spec.place, APPEND_ONLY, output.is_append_only.then_some(true));
+        draft.edit_place_status(spec.place, |status| status.is_append_only = output.is_append_only);
         if output.is_append_only {
             add_note(&mut operation.status, spec.place.append_only_advice());
         }

@@ -1,4 +1,4 @@
-//! Scheduled backups: when the leader starts one, and what it records about them in the labels of each place's secret.
+//! Scheduled backups: when the leader starts one, and what it records about them in each place's status.
 
 use crate::draft::Draft;
 use crate::draft::time::{after, wait};
@@ -6,9 +6,7 @@ use crate::operations::Failure;
 use crate::operations::claims::{self, Resource};
 use jiff::SignedDuration;
 use management::{Backup, Operation, OperationSpec, Phase};
-use model::settings::backup::{
-    FAILED, FAILURES, FOREIGN, KEEP, LAST, RETENTION, SCHEDULE, UNFINISHED, counted_from, not_before,
-};
+use model::settings::backup::{KEEP, RETENTION, SCHEDULE, counted_from, not_before};
 use model::{BackupPlace, Keep};
 use spec::Schedule;
 use std::time::Duration;
@@ -19,7 +17,7 @@ const BACKOFF: [SignedDuration; 2] = [SignedDuration::from_hours(1), SignedDurat
 const MAX_DURATION: SignedDuration = SignedDuration::from_hours(23);
 /// The schedule is polled at this interval, as the clock may jump.
 const CHECK_INTERVAL: Duration = Duration::from_secs(300);
-/// Characters of a failure's reason that a label keeps.
+/// Characters of a failure's reason that are kept.
 const MAX_REASON: usize = 1000;
 /// So many days that no daily backup is removed.
 const ALL_DAYS: usize = 36_500;
@@ -53,26 +51,32 @@ fn apply_to(draft: &mut Draft<'_>, place: BackupPlace, schedule: &Schedule) {
     else {
         return;
     };
-    if draft.backup_setting(place, FOREIGN).is_some()
+    let status = draft.place_status(place);
+    if status.foreign_backup.is_some()
         || claims::check(draft, None, &[Resource::Schedule.exclusive()]).is_err()
     {
         return;
     }
     let (now, changed) = (draft.now, secret.meta.updated_at);
     // The boards may be off at the scheduled time every night.
-    let last = counted_from(secret, first, now);
+    let last = counted_from(secret, status.last_start, first, now);
     let has_started = not_before(first, now).is_none_or(|start| start <= now);
-    let backoff = failures(draft, place)
+    let backoff = status
+        .failed_attempts
         .checked_sub(1)
         .and_then(|retry| BACKOFF.get(retry));
     let retry_at = backoff.map(|backoff| wait(changed, *backoff, now));
+    let is_unfinished = status.is_unfinished;
+
     if has_started && schedule.is_due(last, now, 2 * CHECK_INTERVAL) {
-        draft.set_backup_setting(place, LAST, Some(now));
-        draft.set_backup_setting(place, FAILURES, None);
+        draft.edit_place_status(place, |status| {
+            status.last_start = Some(now);
+            status.failed_attempts = 0;
+        });
         return begin(draft, place, "started on schedule");
     }
     // Started by a leader of an earlier release, which may not have stored the operation.
-    if draft.backup_setting(place, UNFINISHED).is_some() {
+    if is_unfinished {
         return begin(draft, place, "restarted after an interruption");
     }
     if retry_at == Some(None) {
@@ -87,10 +91,6 @@ fn apply_to(draft: &mut Draft<'_>, place: BackupPlace, schedule: &Schedule) {
     }
 }
 
-fn failures(draft: &Draft<'_>, place: BackupPlace) -> usize {
-    draft.backup_setting(place, FAILURES).unwrap_or_default()
-}
-
 fn begin(draft: &mut Draft<'_>, place: BackupPlace, message: &str) {
     let spec = Backup {
         nightly: true,
@@ -99,7 +99,7 @@ fn begin(draft: &mut Draft<'_>, place: BackupPlace, message: &str) {
     };
     let title = super::check(draft, &spec).unwrap_or_default();
     crate::operations::begin_automatic(draft, OperationSpec::Backup(spec), title, message);
-    draft.set_backup_setting(place, UNFINISHED, Some(true));
+    draft.edit_place_status(place, |status| status.is_unfinished = true);
 }
 
 /// Fails a scheduled backup whose time is over, or the backup of an automatic update.
@@ -120,13 +120,14 @@ pub(in crate::operations) fn check_duration(
 
 /// Notes that everything was saved, by the schedule or by a user.
 pub(super) fn record_success(draft: &mut Draft<'_>, operation: &Operation) {
-    let place = operation.spec.backup_place();
-    draft.set_backup_setting(place, FOREIGN, None);
-    draft.set_backup_setting(place, FAILED, None);
-    draft.set_backup_setting(place, FAILURES, None);
-    if operation.is_automatic {
-        draft.set_backup_setting(place, UNFINISHED, None);
-    }
+    draft.edit_place_status(operation.spec.backup_place(), |status| {
+        status.foreign_backup = None;
+        status.failure = None;
+        status.failed_attempts = 0;
+        if operation.is_automatic {
+            status.is_unfinished = false;
+        }
+    });
 }
 
 /// Notes that a backup has failed or was cancelled.
@@ -140,8 +141,15 @@ pub(in crate::operations) fn record_failure(draft: &mut Draft<'_>, operation: &O
         .chars()
         .take(MAX_REASON)
         .collect();
-    let failures = error.map(|_| failures(draft, place).saturating_add(1));
-    draft.set_backup_setting(place, FAILED, Some(reason));
-    draft.set_backup_setting(place, FAILURES, failures);
-    draft.set_backup_setting(place, UNFINISHED, None);
+
+    draft.edit_place_status(place, |status| {
+        status.failure = Some(reason);
+        status.is_unfinished = false;
+
+        // A cancelled backup is not retried.
+        status.failed_attempts = match error {
+            Some(_) => status.failed_attempts.saturating_add(1),
+            None => 0,
+        };
+    });
 }

@@ -163,6 +163,17 @@ pub(super) fn check_volumes(draft: &Draft<'_>, names: &[String]) -> Result<(), C
     check(draft, None, &needs::volume_locks(names))
 }
 
+/// Checks that no unfinished import has locked one of these volumes. Only requests are checked: an import may stay
+/// unfinished for ever, so no rule waits for it, and the restore of a cluster brings its volumes back.
+pub(super) fn check_imports(draft: &Draft<'_>, names: &[String]) -> Result<(), String> {
+    for name in names {
+        if let Some(import) = draft.stored_view().import_of_volume(name) {
+            return Err(import.refusal(name));
+        }
+    }
+    Ok(())
+}
+
 /// True if the operation has the turns that it needs.
 fn is_admitted(operation: &Operation) -> bool {
     let status = &operation.status;

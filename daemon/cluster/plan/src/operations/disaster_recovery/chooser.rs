@@ -5,11 +5,11 @@ use super::store::RecoveryInput;
 use crate::draft::Draft;
 use crate::local_volumes;
 use crate::operations::backups::apps::all_groups;
+use management::places::HeldSnapshots;
 use management::{LostVolume, Recovery};
-use model::settings::backup::HELD;
 use model::{
-    AppSnapshot, BackupPlace, Contents, HeldSnapshots, LocalCopy, LocalVolume, NodeId, ReplicatedVolume,
-    Snapshot, SnapshotTag, Timestamp, VolumeBackup, VolumeUser, first_names, last_moment,
+    AppSnapshot, BackupPlace, Contents, LocalCopy, LocalVolume, NodeId, ReplicatedVolume, Snapshot,
+    SnapshotTag, Timestamp, VolumeBackup, VolumeUser, first_names, last_moment,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,7 +52,7 @@ impl<'a> Chooser<'a> {
             unmatched: BTreeSet::new(),
             apps: BTreeMap::new(),
             users: users.collect(),
-            held: draft.backup_setting(BackupPlace::First, HELD).unwrap_or_default(),
+            held: draft.place_status(BackupPlace::First).held.clone(),
             included: crate::apps::scope::included(draft),
         };
         for group in all_groups(draft) {

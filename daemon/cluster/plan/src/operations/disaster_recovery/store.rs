@@ -8,8 +8,8 @@ use crate::draft::{Draft, Planner};
 use crate::{Reports, board_constraints, local_volumes};
 use management::{App, OldBoard, Operation, OperationSpec, RestoreCluster};
 use model::{
-    ImageName, LocalVolume, Membership, Meta, Node, NodeId, NodeRole, NodeSpec, OperationId, Protocol,
-    Snapshot, TaskState, Timestamp,
+    BackupPlace, ImageName, LocalVolume, Membership, Meta, Node, NodeId, NodeRole, NodeSpec, OperationId,
+    Protocol, Snapshot, TaskState, Timestamp,
 };
 use rand::Rng;
 use state::{Transaction, View};
@@ -96,13 +96,14 @@ pub fn prepare_recovery(
     for operation in saved.operations() {
         changes.remove((**operation).clone());
     }
-    for secret in saved
-        .secrets()
-        .filter(|secret| model::BackupPlace::of_secret(&secret.spec.name).is_some())
-    {
-        let mut secret = (**secret).clone();
-        model::settings::backup::UNFINISHED.set(&mut secret.spec, None);
-        changes.update(secret);
+    for place in BackupPlace::ALL {
+        if let Some(secret) = saved.backup_place(place) {
+            let mut status = saved.place_status(place).into_owned();
+            status.is_unfinished = false;
+            changes
+                .changes
+                .extend(saved.update_place(secret.clone(), status, false).changes);
+        }
     }
     let (id, spec) = input.operation.clone();
     let mut operation = Operation::new(

@@ -8,7 +8,7 @@ use crate::operations::begin_automatic;
 use crate::operations::claims::{self, Resource};
 use jiff::SignedDuration;
 use management::{App, OperationSpec, Rehearse};
-use model::settings::backup::{FAILED, LAST, SCHEDULE, UNFINISHED};
+use model::settings::backup::SCHEDULE;
 use model::{BackupPlace, Service};
 use std::sync::Arc;
 
@@ -20,13 +20,14 @@ const WINDOW: (SignedDuration, SignedDuration) =
 /// Starts a rehearsal that is due.
 pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
     excuse_exempt_apps(draft);
-    let Some(place) = draft.backup_secret(BackupPlace::First).map(|secret| &secret.spec) else {
+    let status = draft.place_status(BackupPlace::First);
+    let Some(last) = draft
+        .backup_setting(BackupPlace::First, SCHEDULE)
+        .and(status.last_start)
+    else {
         return;
     };
-    let Some(last) = SCHEDULE.get(place).and(LAST.get(place)) else {
-        return;
-    };
-    if UNFINISHED.is_set(place) || FAILED.is_set(place) || draft.now > after(last, WINDOW.1) {
+    if status.is_unfinished || status.failure.is_some() || draft.now > after(last, WINDOW.1) {
         return;
     }
     if draft.now < after(last, WINDOW.0) {

@@ -99,7 +99,9 @@ impl Stage {
         let met_since = match dependencies::met_since(draft, &service.spec, &label_options) {
             Ok(since) => since,
             // That another service does not run is no fault of this one. A name that nobody has is.
-            Err(unmet) if unmet.exists => return Self::Changing(after(draft.now, settings.start_limit)),
+            Err(unmet) if unmet.awaited.is_some() => {
+                return Self::Changing(after(draft.now, settings.start_limit));
+            }
             Err(_) => made_at,
         };
         let begins = task.origin.not_before.map_or(made_at, |at| at.max(made_at));

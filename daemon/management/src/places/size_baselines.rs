@@ -1,7 +1,7 @@
 //! The earlier backups with which a volume's next backup is compared, to detect a loss of files.
 
-use crate::settings::Value;
-use crate::{Exclusions, Timestamp};
+use model::settings::Value;
+use model::{Exclusions, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -69,16 +69,20 @@ impl SizeBaseline {
 }
 
 /// All baselines. They are not part of the volumes' objects, so that they outlast a volume that is removed and created again.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SizeBaselines(pub Vec<SizeBaseline>);
 
 impl SizeBaselines {
     /// The most baselines that are stored.
     pub const MAX: usize = 256;
 
-    /// The value of the setting, which is removed with the last baseline.
-    pub fn into_setting(self) -> Option<Self> {
-        (!self.0.is_empty()).then_some(self)
+    /// Drops the snapshots with these IDs.
+    pub(super) fn forget(&mut self, snapshots: &[String]) {
+        self.0
+            .retain(|baseline| !snapshots.contains(&baseline.last.snapshot));
+        for baseline in &mut self.0 {
+            baseline.peak.take_if(|peak| snapshots.contains(&peak.snapshot));
+        }
     }
 }
 

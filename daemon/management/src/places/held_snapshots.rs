@@ -1,7 +1,8 @@
 //! Snapshots that are not pruned until the owner decides: those that a restore has passed over, and those from before a loss of files.
 
-use crate::settings::Value;
-use crate::{AppSnapshot, BackupPlace, SavedSize, Snapshot};
+use super::SavedSize;
+use model::settings::Value;
+use model::{AppSnapshot, Snapshot};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::fmt;
@@ -25,7 +26,7 @@ pub struct HeldSnapshot {
 }
 
 /// All snapshots that are held, the oldest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeldSnapshots(pub Vec<HeldSnapshot>);
 
 impl HeldSnapshots {
@@ -75,9 +76,15 @@ impl HeldSnapshots {
             .0
             .iter()
             .rfind(|held| held.lost.is_some() && held.backup.volume == name)?;
-        (held.backup.snapshot != chosen.id && held.backup.time <= chosen.timestamp()).then(|| format!(
-"{name} had lost much of its files before this backup. Its backup from {} is held: bramble backup ls shows how to restore that.",
-held.backup.time.strftime("%Y-%m-%d %H:%M UTC")))
+        if held.backup.snapshot == chosen.id || held.backup.time > chosen.timestamp() {
+            return None;
+        }
+
+        let time = held.backup.time.strftime("%Y-%m-%d %H:%M UTC");
+        Some(format!(
+            "{name} had lost much of its files before this backup. Its backup from {time} is held: bramble \
+             backup ls shows how to restore that."
+        ))
     }
 
     /// Ends the hold of a passed-over snapshot that was restored, and of its volume's older ones. Only the owner dismisses a loss.
@@ -91,11 +98,6 @@ held.backup.time.strftime("%Y-%m-%d %H:%M UTC")))
         self.0
             .retain(|held| held.lost.is_some() || held.backup.volume != volume);
         self.0.extend(newer);
-    }
-
-    /// The value of the setting, which is removed with the last hold.
-    pub fn into_setting(self) -> Option<Self> {
-        (!self.0.is_empty()).then_some(self)
     }
 }
 
@@ -115,34 +117,10 @@ impl Value for HeldSnapshots {
     }
 }
 
-impl AppSnapshot {
-    /// The command that restores the snapshot beside its volume.
-    pub fn restore_command(&self, place: BackupPlace) -> String {
-        self.restore_command_as(place, "newer")
-    }
-
-    /// The same, with this suffix for the new volume's name.
-    pub fn restore_command_as(&self, place: BackupPlace, suffix: &str) -> String {
-        // A folder comes back as a volume, whose name can't be a path.
-        let stem = self.volume.replace(
-            |letter: char| !letter.is_ascii_alphanumeric() && !"_.".contains(letter),
-            "-",
-        );
-        let stem = stem.trim_start_matches(['-', '_', '.']);
-        format!(
-            "bramble restore{} --volume {} --snapshot {} --as {}-{suffix}",
-            if place.is_first() { "" } else { " --second" },
-            shell_words::quote(self.source.as_ref().unwrap_or(&self.volume)),
-            self.snapshot.get(..8).unwrap_or(&self.snapshot),
-            if stem.is_empty() { "folder" } else { stem }
-        )
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Timestamp;
+    use model::{BackupPlace, Timestamp};
 
     fn snapshot(volume: &str, second: i64) -> AppSnapshot {
         AppSnapshot {
@@ -219,7 +197,7 @@ mod tests {
             ("db", 90, false),
         ] {
             let chosen = Snapshot {
-                path: crate::snapshot_path(name),
+                path: model::snapshot_path(name),
                 time: Timestamp::from_second(second).unwrap().to_string(),
                 ..Snapshot::default()
             };
