@@ -1,6 +1,7 @@
 //! `cargo lab upgrade`
 
 mod cards;
+mod commands;
 mod contents;
 mod data;
 mod found;
@@ -75,7 +76,7 @@ impl Upgrade {
         let lab = Lab::owned(
             "upgrade",
             Options {
-                daemon: old,
+                daemon: old.clone(),
                 ..Options::new(BOARDS)
             },
         )?;
@@ -113,6 +114,11 @@ impl Upgrade {
         story.step("twins stay apart, and every backup restores", &log, || {
             data.check(&lab)
         })?;
+        if is_compatible {
+            story.step("its command deploys, saves and restores an app", &log, || {
+                commands::old_command_works(&lab, &old)
+            })?;
+        }
         story
             .step(
                 "power cut; all boards start with today's daemon at once",
@@ -179,6 +185,7 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
         update(lab, second)?;
         lead(lab, &[first, last])?;
         image_names::move_between_versions(lab)?;
+        commands::new_command_works(lab.board(second))?;
         mixed::work(lab, "old-leads", 8091)
     })?;
     story.step("every board saves and restores for the old leader", &log, || {

@@ -1,0 +1,66 @@
+//! The `bramble` command of one release against a cluster of the other.
+
+use std::{fs, path::Path};
+
+use anyhow::{Result, ensure};
+use lab::{
+    Board, Lab,
+    ask::{TIMEOUT, bramble, contains, docker, words},
+};
+
+/// The program writes its version's number once, so the file tells which backup the volume comes from.
+const FILE: &str = "services:
+  web:
+    image: alpine
+    command: sh -c 'test -f /data/first || echo ${NUMBER} >/data/first; exec sleep 100000'
+    stop_signal: SIGKILL
+    volumes: ['data:/data']
+volumes: {data: {}}
+";
+
+/// Has the earlier release's command deploy, save, restore and roll back an app on today's boards.
+pub fn old_command_works(lab: &Lab, old: &Path) -> Result<()> {
+    let (board, program) = (lab.board(1), old.to_string_lossy());
+    let command = |line: &str| board.sh(&[&[&*program], &words(line)[..]].concat()).ok();
+
+    let file = board.state_dir().with_file_name("diary.yaml");
+    fs::write(&file, FILE)?;
+    let deploy = format!("app deploy diary --file {} --yes --env NUMBER", file.display());
+
+    command(&format!("{deploy}=1"))?;
+    command("backup")?;
+    in_app(lab, "echo spoiled >/data/first")?;
+    command(&format!("{deploy}=2"))?;
+    command("app rollback diary --yes")?;
+
+    command("restore --app diary --yes")?;
+    let first = in_app(lab, "cat /data/first")?;
+    ensure!(first == "1", "the restored volume has {first:?}");
+
+    // These commands read and write the status of the place as labels.
+    command("backup --schedule off")?;
+    command("backup release --all")?;
+    contains(&command("backup ls")?, "diary_data")?;
+    contains(&command("operation ls")?, "diary")?;
+
+    command("app rm diary --yes").map(drop)
+}
+
+/// Has today's command end holds under a leader that lacks the route for that.
+pub fn new_command_works(board: &Board) -> Result<()> {
+    contains(
+        &bramble(board, &words("backup release --all")).ok()?,
+        "No backups are kept",
+    )
+}
+
+fn in_app(lab: &Lab, lines: &str) -> Result<String> {
+    lab.wait_for("the app's container", TIMEOUT, || {
+        for board in lab.boards() {
+            if let Some(id) = docker(board, "ps -qf name=diary_web")?.lines().next() {
+                return board.docker(&["exec", id, "sh", "-c", lines]).ok().map(Some);
+            }
+        }
+        Ok(None)
+    })
+}
