@@ -184,8 +184,13 @@ impl Volumes {
                 if let Some(device) = device {
                     device.mount(&this.data(&used.name)).map_err(Error::Fatal)?;
                 }
-                let failed =
-                    |error: std::io::Error| Error::Temporary(format!("populating a volume: {error}"));
+                let failed = |error: std::io::Error| {
+                    Error::Temporary(format!(
+                        "populating the volume {} from the image: {error}. To start without the image's files, \
+                         mount the volume with nocopy",
+                        used.name
+                    ))
+                };
                 this.fill(&used, &image).map_err(failed)?;
                 let create = |path: &PathBuf| Root::at(&this.data(&used.name))?.make_folders(path);
                 mount_points.iter().try_for_each(create).map_err(failed)

@@ -324,6 +324,49 @@ fn an_images_files_never_come_to_lie_outside_the_volume() {
     assert!(!at("boards/file").exists(), "{copied:?}");
 }
 
+#[test]
+fn a_repeated_fill_completes_its_own_copies_and_replaces_nothing_else() {
+    let dir = tempfile::tempdir().unwrap();
+    let at = |path: &str| dir.path().join(path);
+    for folder in ["image/srv/themes", "volume/logo"] {
+        std::fs::create_dir_all(at(folder)).unwrap();
+    }
+
+    let cases = [
+        ("missing", None, "the image's text"),
+        ("empty", Some(""), "the image's text"),
+        ("half", Some("the ima"), "the image's text"),
+        ("zeros", Some("\0\0\0"), "the image's text"),
+        ("edited", Some("the owner's text"), "the owner's text"),
+        (
+            "longer",
+            Some("the image's text, and more"),
+            "the image's text, and more",
+        ),
+    ];
+    for (name, before, _) in cases {
+        std::fs::write(at("image/srv").join(name), "the image's text").unwrap();
+        if let Some(text) = before {
+            std::fs::write(at("volume").join(name), text).unwrap();
+        }
+    }
+
+    // The owner has a folder where the image has a file, and the other way round.
+    for file in ["image/srv/logo", "image/srv/themes/dark", "volume/themes"] {
+        std::fs::write(at(file), file).unwrap();
+    }
+
+    fill::copy(&Root::at(&at("image")).unwrap(), "/srv", &at("volume")).unwrap();
+    for (name, _, after) in cases {
+        assert_eq!(
+            std::fs::read_to_string(at("volume").join(name)).unwrap(),
+            after,
+            "{name}"
+        );
+    }
+    assert!(at("volume/logo").is_dir() && at("volume/themes").is_file());
+}
+
 #[tokio::test]
 async fn only_a_shared_folder_gets_its_subpath_and_its_mount_point() {
     for (label, is_created) in [(model::FOLDER_LABEL, true), ("other", false)] {
