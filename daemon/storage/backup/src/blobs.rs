@@ -1,13 +1,13 @@
 //! Reads blobs: trees through the cache, and neighbouring parts of files by one range.
 
-use crate::cipher::Cipher;
+use crate::cipher::{Cipher, id_of};
 use crate::empty_tree::{self, EMPTY_TREE};
 use crate::error::Error;
 use crate::kind::Kind;
 use crate::storage::Storage;
 use crate::{parallel, trees};
 use bytes::Bytes;
-use rustic_core::repofile::Tree;
+use rustic_core::repofile::{IndexBlob, Tree};
 use rustic_core::{DataId, Id, IndexedFullStatus, Repository, TreeId};
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -54,6 +54,12 @@ pub(crate) fn unseal(cipher: &Cipher, sealed: &[u8], plain_length: Option<NonZer
     };
     let plain = CONTEXT.with_borrow_mut(|context| context.decompress(&content, length));
     plain.ok().filter(|plain| plain.len() == length)
+}
+
+/// True if a sealed blob has the content that its ID names.
+pub(crate) fn is_intact(cipher: &Cipher, blob: &IndexBlob, sealed: &[u8]) -> bool {
+    let plain = unseal(cipher, sealed, blob.location.uncompressed_length);
+    plain.is_some_and(|plain| id_of(&plain) == *blob.id)
 }
 
 /// A blob's place in the repository.

@@ -2,6 +2,8 @@
 //!
 //! The scan takes a shared lock, so backups can run concurrently. The exclusive lock is only taken if there is something to repair.
 
+mod blob_check;
+
 use crate::cache::SMALL_PACK;
 use crate::cipher::id_from;
 use crate::damage::{Loss, Survey};
@@ -14,6 +16,7 @@ use crate::problems::Problems;
 use crate::repository::Opened;
 use crate::snapshots::in_order;
 use crate::storage::{Listing, is_damage};
+use blob_check::BlobCheck;
 use model::Snapshot;
 use ring::digest::{Context, SHA256};
 use rustic_core::jiff::Timestamp;
@@ -173,26 +176,54 @@ impl Opened {
         Ok(findings)
     }
 
-    /// Compares a file with the hash that is its name. A bad file is read twice: the fault may have been in the cable.
-    fn verify(&self, kind: Kind, id: &Id, size: u32) -> Result<Option<Fault>, Error> {
-        let is_intact = || {
-            let mut hash = Context::new(&SHA256);
-            for offset in (0..size).step_by(PIECE as usize) {
-                let part = (offset, PIECE.min(size - offset));
-                let piece = self.storage.files.read(kind, id, Some(part))?;
-                hash.update(&piece);
-                self.storage.cache.offer(id, offset, &piece);
+    /// Compares a file with the hash that is its name, and each blob of a pack with its ID. Returns the damage.
+    fn read_back(&self, kind: Kind, id: &Id, size: u32) -> io::Result<Option<&'static str>> {
+        let read = |offset, length| self.storage.files.read(kind, id, Some((offset, length)));
+
+        // A file of one piece costs one request.
+        let whole = (1..=PIECE).contains(&size).then(|| read(0, size)).transpose()?;
+        let part = |offset: u32, length: u32| match &whole {
+            Some(whole) if whole.len() == size as usize => {
+                Ok(whole.slice(offset as usize..(offset + length) as usize))
             }
-            io::Result::Ok(id_from(&hash.finish()) == *id)
+            _ => read(offset, length),
         };
-        if is_intact().unwrap_or(false) {
+
+        let header = match kind {
+            Kind::Pack => self.header_from(*id, size, part)?,
+            _ => None,
+        };
+        let mut blobs = header
+            .as_ref()
+            .map(|pack| BlobCheck::new(&self.cipher, &pack.blobs));
+
+        let mut hash = Context::new(&SHA256);
+        for offset in (0..size).step_by(PIECE as usize) {
+            let piece = part(offset, PIECE.min(size - offset))?;
+            hash.update(&piece);
+            blobs.iter_mut().for_each(|blobs| blobs.feed(&piece));
+            self.storage.cache.offer(id, offset, &piece);
+        }
+
+        Ok(if id_from(&hash.finish()) != *id {
+            Some("its content does not match its checksum")
+        } else if kind == Kind::Pack && !blobs.is_some_and(|blobs| blobs.has_passed()) {
+            Some(
+                "its content was wrong when it was written; check the memory and the power supply of the boards",
+            )
+        } else {
+            None
+        })
+    }
+
+    /// Reads a file back. A bad file is read twice: the fault may have been in the cable.
+    fn verify(&self, kind: Kind, id: &Id, size: u32) -> Result<Option<Fault>, Error> {
+        if let Ok(None) = self.read_back(kind, id, size) {
             return Ok(None);
         }
-        Ok(match is_intact() {
-            Ok(true) => None,
-            Ok(false) => Some(Fault::Damaged(
-                "its content does not match its checksum".to_owned(),
-            )),
+
+        Ok(match self.read_back(kind, id, size) {
+            Ok(damage) => damage.map(|reason| Fault::Damaged(reason.to_owned())),
             Err(error) if !self.storage.is_reachable() => {
                 return Err(self.storage.error(format!("reading failed: {error}")));
             }

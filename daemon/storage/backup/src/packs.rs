@@ -1,5 +1,6 @@
 //! The format of packs: encrypted blobs, an encrypted header that lists them, and the header's length.
 
+use crate::blobs::is_intact;
 use crate::cipher::{Cipher, id_of};
 use crate::error::Error;
 use crate::folder::layout;
@@ -11,7 +12,7 @@ use rustic_core::Id;
 use rustic_core::jiff::Timestamp;
 use rustic_core::repofile::{BlobType, IndexBlob, IndexPack};
 use serde_json::json;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 
 /// Bits of the first byte of a header's entry.
 const TREE: u8 = 1;
@@ -154,19 +155,30 @@ impl Opened {
 
     /// Reads a pack's header. Returns `None` if that is damaged.
     pub(crate) fn read_header(&self, id: Id, size: u32) -> Option<IndexPack> {
-        let read = |offset, length| {
-            self.storage
-                .files
-                .read(Kind::Pack, &id, Some((offset, length)))
-                .ok()
+        let read = |offset, length| self.storage.files.read(Kind::Pack, &id, Some((offset, length)));
+        self.header_from(id, size, read).ok()?
+    }
+
+    /// The same with a function that reads the pack's bytes by their offset and length.
+    pub(crate) fn header_from(
+        &self,
+        id: Id,
+        size: u32,
+        read: impl Fn(u32, u32) -> io::Result<Bytes>,
+    ) -> io::Result<Option<IndexPack>> {
+        let Some(end) = size.checked_sub(4) else {
+            return Ok(None);
         };
-        let end = size.checked_sub(4)?;
-        let length = u32::from_le_bytes((*read(end, 4)?).try_into().ok()?);
-        let start = end
-            .checked_sub(length)
-            .filter(|_| (1..=MAX_HEADER).contains(&length))?;
-        let pack = indexed(id, parse_header(&self.cipher.open(&read(start, length)?)?)?);
-        Some(pack).filter(|pack| pack.pack_size() == size)
+        let length = (*read(end, 4)?).try_into().map_or(0, u32::from_le_bytes);
+        if !(1..=MAX_HEADER.min(end)).contains(&length) {
+            return Ok(None);
+        }
+
+        let header = self.cipher.open(&read(end - length, length)?);
+        let pack = header
+            .and_then(|header| parse_header(&header))
+            .map(|blobs| indexed(id, blobs));
+        Ok(pack.filter(|pack| pack.pack_size() == size))
     }
 
     /// Copies the intact blobs of a damaged pack into a new one, if there are any.
@@ -175,7 +187,7 @@ impl Opened {
         for blob in &pack.blobs {
             let part = (blob.location.offset, blob.location.length);
             match self.storage.files.read(Kind::Pack, &pack.id, Some(part)) {
-                Ok(sealed) if self.cipher.open(&sealed).is_some() => intact.push((*blob, sealed)),
+                Ok(sealed) if is_intact(&self.cipher, blob, &sealed) => intact.push((*blob, sealed)),
                 Ok(_) => {}
                 Err(error) if error.kind() == ErrorKind::NotFound => break,
                 Err(error) if is_damage(&error) => {}

@@ -70,6 +70,29 @@ fn a_flipped_bit_costs_one_file_until_the_next_backup() {
 }
 
 #[test]
+fn a_bit_that_flipped_before_the_pack_got_its_name_is_found_and_healed() {
+    if skip_without_restic() {
+        return;
+    }
+    let board = with_photos();
+    let pack = &board.files(Kind::Pack)[0];
+    flip(pack, 1_050_000);
+
+    let id = crate::cipher::id_of(&fs::read(pack).unwrap());
+    let renamed = board.path("disk").join(folder::layout(Kind::Pack, &id));
+    fs::create_dir_all(renamed.parent().unwrap()).unwrap();
+    fs::rename(pack, renamed).unwrap();
+    board
+        .run_restic("repair index")
+        .or_else(|_| board.run_restic("rebuild-index"))
+        .unwrap();
+    board.run_restic("check --read-data").unwrap_err();
+
+    assert_eq!(check(&board).last_damaged, ["/volumes/db"]);
+    assert_healed_by_next_backup(&board);
+}
+
+#[test]
 fn each_kind_of_damaged_file_is_named_and_healed() {
     if skip_without_restic() {
         return;
