@@ -42,6 +42,28 @@ fn unsaved_data_is_named_and_an_exclusion_needs_all_its_apps() {
 }
 
 #[test]
+fn a_restore_tells_the_board_todays_exclusions() {
+    let home = &mut Home::new(1, Some(2));
+    home.back_up();
+    edit(home, "shop_web", |container| {
+        container.labels = Some([(EXCLUDE_LABEL.to_owned(), "/mnt/photos/films".to_owned())].into());
+    });
+    home.until_running();
+
+    let id = home.start(&home.last_restore().unwrap()).unwrap();
+    let staged = |home: &Home| match &home.operation(&id).status.step.as_ref()?.action {
+        Action::Backup(BackupStep::Stage(staging)) => Some(staging.volumes.clone()),
+        _ => None,
+    };
+    home.until("the staging", |home| staged(home).is_some());
+
+    for restore in staged(home).unwrap() {
+        let expected = Vec::from_iter((restore.volume == "photos").then_some("films"));
+        assert_eq!(Vec::from_iter(restore.excluded.patterns()), expected);
+    }
+}
+
+#[test]
 fn an_included_folder_is_restored_and_rehearsed_with_its_app() {
     let home = &mut home_with(INCLUDE_LABEL, "/mnt/srv/mail");
     home.back_up();

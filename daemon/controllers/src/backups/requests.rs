@@ -1,7 +1,7 @@
 //! Turns a step into the request for its backup job.
 
 use controlapi::ClusterView;
-use management::{BackupStep, Operation, OperationSpec, Save, StepRepository};
+use management::{BackupScope, BackupStep, Operation, OperationSpec, Save, StepRepository};
 use model::settings::backup::{REPOSITORY, SCHEDULE, key_and_access};
 use model::{BackupPlace, ClusterMark, Hidden, Keep, OperationId, SnapshotTag};
 use server::Error;
@@ -83,6 +83,10 @@ pub(super) fn for_step(
             volume: restore.volume.clone(),
             replace: restore.replace,
             partial: restore.partial,
+            scope: BackupScope {
+                excluded: [(restore.volume.clone(), restore.excluded.clone())].into(),
+                ..BackupScope::default()
+            },
             operation: staged.then(|| operation.clone()),
             ..common
         },

@@ -13,7 +13,7 @@ use backup::{Measured, Reuse, Shortage, Staged, StagedRestore, StagingState};
 use fsutil::threads::run_blocking;
 use futures::FutureExt as _;
 use management::{Restore, StagingPass};
-use model::{OperationId, size_in_words};
+use model::{Exclusions, OperationId, size_in_words};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -40,6 +40,7 @@ pub(super) struct Wanted {
     subject: [String; 3],
     replace: bool,
     partial: bool,
+    excluded: Exclusions,
 }
 
 impl Wanted {
@@ -49,6 +50,7 @@ impl Wanted {
             subject: [restore.snapshot.clone(), path, restore.volume.clone()],
             replace: restore.replace,
             partial: restore.partial,
+            excluded: restore.excluded.clone(),
         }
     }
 
@@ -146,7 +148,8 @@ impl Share {
             }
             let area = self
                 .volumes
-                .staging_area(self.operation.as_ref(), wanted.volume(), wanted.replace)?;
+                .staging_area(self.operation.as_ref(), wanted.volume(), wanted.replace)?
+                .keeping(wanted.excluded.clone());
             match read_receipt(area.swapped_receipt().as_deref(), &wanted) {
                 Some(staged) => self.done.push((area.name, staged)),
                 None if area.is_exposed() && self.goal == Goal::Pass(StagingPass::Fetch) => {}
@@ -240,7 +243,9 @@ impl Restoring {
             Some(_) => Goal::Pass(StagingPass::Seal),
         };
 
+        let excluded = request.scope.excluded.get(&request.volume).cloned();
         let wanted = Wanted {
+            excluded: excluded.unwrap_or_default(),
             subject: [request.snapshot, request.path, request.volume],
             replace: request.replace,
             partial: request.partial,

@@ -1,6 +1,6 @@
 //! Restores as operations: of volumes, which are staged and then swapped, and of a file or folder within a volume.
 
-use model::{AppSnapshot, BackupPlace, MountPoint, NodeId, VolumeId};
+use model::{AppSnapshot, BackupPlace, Exclusions, MountPoint, NodeId, VolumeId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -59,6 +59,9 @@ pub struct Restore {
     pub place: BackupPlace,
     /// Of a service's anonymous volume: the service mounts the restored volume there from now on.
     pub mounted: Option<MountPoint>,
+    /// In a step: the paths that today's labels exclude from backups. Their files stay as they are.
+    #[serde(skip_serializing_if = "Exclusions::is_empty")]
+    pub excluded: Exclusions,
     /// As in [`crate::RestoreApp`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub passed_over: Vec<AppSnapshot>,

@@ -41,6 +41,8 @@ pub struct StagingArea {
     pub(super) target: Option<SavedFolder>,
     /// The folder with the patterns that the last backup left out.
     last_exclusions: PathBuf,
+    /// The patterns of today's labels, which no backup may have followed yet.
+    exclusions: Exclusions,
     folder: Pinned,
 }
 
@@ -52,6 +54,12 @@ struct Swap {
 }
 
 impl StagingArea {
+    /// The same area, whose restore also keeps today's files at these paths.
+    #[must_use]
+    pub fn keeping(self, exclusions: Exclusions) -> Self {
+        Self { exclusions, ..self }
+    }
+
     /// The folder of today's files, which the staged `_data` replaces.
     pub fn live_data(&self) -> Option<PathBuf> {
         let of_board = self.target.as_ref().map(|target| target.path.clone());
@@ -65,7 +73,7 @@ impl StagingArea {
             .is_some_and(|target| target.home.starts_with(&target.path))
     }
 
-    /// Adds today's files at the paths that the restored backup or the last backup has left out.
+    /// Adds today's files at the paths that the labels exclude, or that the restored or the last backup has left out.
     pub(super) fn keep_excluded(&self) -> IoResult<()> {
         let staged = self.files().join("_data");
         let has_data = staged.symlink_metadata().is_ok_and(|facts| facts.is_dir());
@@ -75,7 +83,9 @@ impl StagingArea {
         let restored = excluded::read(&self.files())?;
         // A damaged volume must not prevent its own restore.
         let last = excluded::read(&self.last_exclusions).unwrap_or_default();
-        let patterns: Exclusions = restored.patterns().chain(last.patterns()).collect();
+        let all = [&restored, &last, &self.exclusions];
+        let patterns: Exclusions = all.into_iter().flat_map(Exclusions::patterns).collect();
+
         // The kept files are still unsaved at the next restore.
         excluded::note_exclusions(&self.files(), &patterns)?;
         let Some(target) = &self.target else {
@@ -259,6 +269,7 @@ impl Volumes {
             replace,
             target: None,
             last_exclusions: self.folder(name),
+            exclusions: Exclusions::default(),
             folder: Pinned::own(folder),
         })
     }
@@ -279,6 +290,7 @@ impl Volumes {
             is_replicated: false,
             replace: true,
             last_exclusions: self.folder_exclusions(name),
+            exclusions: Exclusions::default(),
             folder: target
                 .create_area(&format!("{STAGED}{id}-{}", key(name)))
                 .map_err(|error| broken(name, &error))?,

@@ -274,3 +274,18 @@ async fn a_prepared_container_starts_only_after_the_swap() {
     volumes.settle(&id(), true).unwrap();
     assert!(start().await.is_ok());
 }
+
+#[test]
+fn excluded_files_stay_though_no_backup_has_noted_their_pattern() {
+    let board = Board::new();
+    let volumes = board.start();
+    fs::write(volumes.data("db").join("film"), "today").unwrap();
+
+    let area = volumes.staging_area(None, "db", true).unwrap();
+    let area = area.keeping(["film"].into_iter().collect());
+    fill(&area, "restored");
+    volumes.swap_staged(&area, "receipt").unwrap();
+
+    let read = |name| fs::read_to_string(volumes.data("db").join(name)).unwrap();
+    assert_eq!(["file", "film"].map(read), ["restored", "today"]);
+}

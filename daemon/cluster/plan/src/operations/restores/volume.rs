@@ -110,7 +110,11 @@ fn retarget_users(draft: &mut Draft<'_>, spec: &Restore, old: &LocalCopy) {
 
 fn step(draft: &Draft<'_>, spec: &Restore) -> Step {
     let staged = draft.volume_named(&spec.volume).is_none();
-    let mut restore = spec.clone();
+    let mut restore = Restore {
+        excluded: crate::apps::scope::excluded(draft, &spec.volume),
+        ..spec.clone()
+    };
+
     // An empty volume with the name of a volume on another board needs no confirmation. Only its board knows whether a folder is empty.
     let there = draft
         .local_volume(&spec.volume)
