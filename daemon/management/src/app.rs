@@ -300,6 +300,9 @@ pub struct AppVolume {
     /// True of a folder, or a volume with `device`, that no app includes in backups.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_left_out: bool,
+    /// True if all of the app's programs mount it read-only. The app's restore leaves it alone.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_only_read: bool,
     /// Its last complete backup.
     pub last_backup: Option<VolumeBackup>,
     /// The same at the second place.
@@ -362,6 +365,20 @@ impl AppStatus {
         ])
     }
 
+    /// True if the app mounts this volume, but can't write to it.
+    pub fn only_reads(&self, name: &str) -> bool {
+        self.volumes
+            .iter()
+            .any(|volume| volume.name == name && volume.is_only_read)
+    }
+
+    /// The shared volumes that the app's restore replaces, each with the other apps.
+    pub fn shared_written_volumes(&self) -> impl Iterator<Item = &(String, Vec<String>)> {
+        self.shared_volumes
+            .iter()
+            .filter(|(name, _)| !self.only_reads(name))
+    }
+
     /// The data that its last backup lacks, and the data of other apps that a restore replaces, as sentences.
     pub fn backup_gaps(&self, time: &dyn Fn(model::Timestamp) -> String) -> Vec<Notice> {
         let left_out = (!self.left_out.is_empty()).then(|| {
@@ -383,7 +400,19 @@ impl AppStatus {
             )))
         });
 
-        let shared = self.shared_volumes.iter().map(|(volume, others)| {
+        let only_read = self
+            .volumes
+            .iter()
+            .filter(|volume| volume.is_only_read)
+            .map(|volume| {
+                notice![
+                    "A restore leaves ",
+                    Notice::volume(&volume.name),
+                    " as it is, because the app only reads those files."
+                ]
+            });
+
+        let shared = self.shared_written_volumes().map(|(volume, others)| {
             notice![
                 "A restore replaces the whole volume ",
                 Notice::volume(volume),
@@ -393,7 +422,12 @@ impl AppStatus {
             ]
         });
 
-        left_out.into_iter().chain(replaced).chain(shared).collect()
+        left_out
+            .into_iter()
+            .chain(replaced)
+            .chain(only_read)
+            .chain(shared)
+            .collect()
     }
 
     /// The reasons not to rely on its last backup, as sentences.

@@ -415,3 +415,23 @@ fn an_app_continues_from_the_second_place_if_the_first_was_on_the_lost_board() {
         [place; 2]
     );
 }
+
+#[test]
+fn an_apps_restore_leaves_alone_what_the_app_only_reads() {
+    let home = &mut Home::new(1, Some(2));
+    crate::rehearsals::edit(home, "shop_web", |container| {
+        container.mounts.as_mut().unwrap()[0].read_only = Some(true);
+    });
+    home.until_running();
+    home.back_up();
+
+    let plan = home.plan_restore(RestoreSubject::App("shop".to_owned())).unwrap();
+    assert_eq!(plan.operations[0].volumes(), ["rows"]);
+    assert!(
+        !plan.is_partial && plan.has(RestoreNoticeKind::NotRestored),
+        "{plan:?}"
+    );
+
+    home.carry_out(&plan.operations[0]).unwrap();
+    assert_eq!(home.restored.len(), 1);
+}

@@ -14,9 +14,18 @@ pub(crate) struct AppData {
     /// Its local volumes, and the folders that it writes to.
     pub local: Vec<LocalData>,
     pub replicated: Vec<Arc<ReplicatedVolume>>,
+    /// The names of the volumes and folders that a program of the app can write to.
+    pub written: BTreeSet<String>,
 }
 
 impl AppData {
+    /// True if the app can write to a volume, or to any part of a folder.
+    pub(crate) fn is_written(&self, name: &str) -> bool {
+        self.written
+            .iter()
+            .any(|written| model::data_overlaps(written, name))
+    }
+
     /// The names of the volumes and folders that backups save, sorted.
     pub(crate) fn saved_volumes(&self) -> Vec<String> {
         let is_saved = |local: &&LocalData| local.is_saved && local.copy.is_some();
@@ -86,6 +95,12 @@ pub(crate) fn of(draft: &Draft<'_>, members: &[Arc<Service>]) -> AppData {
         let sample = new_task::sample(draft, service);
         let wanted = draft.tasks_of(&service.id).filter(|task| task.is_wanted());
         for task in wanted.map(AsRef::as_ref).chain([&sample]) {
+            let containers = task.spec.container_spec.iter();
+            let mounts = containers.flat_map(|container| container.mounts.iter().flatten());
+            let writable = mounts.filter(|mount| mount.read_only != Some(true));
+            data.written
+                .extend(writable.filter_map(|mount| mount.source.clone()));
+
             let replicated = task.spec.volumes().filter_map(|name| draft.volume_named(name));
             data.replicated.extend(
                 replicated
@@ -93,6 +108,9 @@ pub(crate) fn of(draft: &Draft<'_>, members: &[Arc<Service>]) -> AppData {
                     .cloned(),
             );
             for mount in local_volumes::mounts(draft, task) {
+                // Its name may differ from the source, which can be a template.
+                data.written.extend(mount.is_writable.then(|| mount.name.clone()));
+
                 let is_cache = service.standalone.is_none()
                     && local_volumes::sharing(draft, service, &mount) == Sharing::Unbound;
                 let is_only_read = mount.is_folder()

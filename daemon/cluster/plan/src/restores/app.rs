@@ -40,18 +40,35 @@ pub(super) fn plan(chooser: &Chooser<'_>, name: &str) -> Result<RestorePlan, Unp
     }
 
     // The old backups of a folder that is no longer included must not take the app back to their time.
-    let saved = app.volumes.iter().filter(|volume| !volume.is_left_out);
+    // What the app only reads is somebody else's work, such as the music on the family's file share.
+    let saved = app
+        .volumes
+        .iter()
+        .filter(|volume| !volume.is_left_out && !volume.is_only_read);
     let volumes: Vec<String> = saved.map(|volume| volume.name.clone()).collect();
+    if volumes.is_empty()
+        && app.anonymous_volumes.is_empty()
+        && let Some(read) = app.volumes.iter().find(|volume| volume.is_only_read)
+    {
+        return Err(Error::Conflict(format!(
+            "{name} only reads its volumes, so it has nothing to restore. To take a volume back: bramble \
+             restore --volume {} --replace",
+            read.name
+        ))
+        .into());
+    }
+
     let found = places::search(chooser, place, |listing| {
         moment::choose(listing, name, &volumes, id)
     })?;
-    let moment = found.backup;
+    let mut moment = found.backup;
+    moment.unmounted.retain(|one| !app.only_reads(one.subject()));
     if let (Some(last), None) = (moment.snapshots.first(), id) {
         second_attempt::check(&chooser.input.operations, last)?;
     }
 
     let (snapshots, mut notices) = assign(chooser, app, &moment)?;
-    let is_partial = !notices.is_empty() || !app.shared_volumes.is_empty();
+    let is_partial = !notices.is_empty() || app.shared_written_volumes().next().is_some();
 
     let gaps = app.backup_gaps(&|time| format!("on {}", to_the_minute(time)));
     let gap_notice = |text| RestoreNotice::new(RestoreNoticeKind::NotRestored, text);
@@ -138,6 +155,7 @@ fn assign(
         let board = volume.boards.first().and_then(|board| chooser.board(board));
         match snapshots.iter_mut().find(|one| one.volume == *name) {
             Some(assigned) => assigned.node = board.map(|node| node.id.clone()).unwrap_or_default(),
+            None if volume.is_only_read => {}
             None if name.starts_with('/') && volume.last_backup.is_none() => {}
             None => {
                 let text = notice![
