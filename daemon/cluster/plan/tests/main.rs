@@ -11,6 +11,7 @@ mod cluster_restores;
 mod cost;
 mod data_disks;
 mod disasters;
+mod empty_volumes;
 mod ending_leader;
 mod fairness;
 mod networks;

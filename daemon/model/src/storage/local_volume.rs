@@ -209,6 +209,16 @@ impl LocalVolume {
             .or_else(|| with_data.min_by_key(|copy| copy.created_at))
     }
 
+    /// The copy that programs would mount: the primary copy or, while no copy has files, an empty one.
+    pub fn home(&self) -> Option<&LocalCopy> {
+        let empty = self
+            .copies
+            .iter()
+            .filter(|copy| copy.contents == Contents::Empty && !copy.is_superseded);
+        self.primary()
+            .or_else(|| empty.min_by_key(|copy| copy.users.is_empty()))
+    }
+
     /// The copy that holds a user's data.
     pub fn copy_of(&self, user: &VolumeUser) -> Option<&LocalCopy> {
         let mut with_data = self.copies.iter().filter(|copy| copy.has_data());

@@ -135,12 +135,12 @@ fn local(
     let copy = volume.and_then(|volume| {
         let own = local_volumes::user(service, task, mount).and_then(|user| volume.copy_of(&user));
         let usable = || volume.copies.iter().find(|copy| !copy.is_superseded);
-        own.or_else(|| volume.primary()).or_else(usable)
+        own.or_else(|| volume.home()).or_else(usable)
     });
     let is_optional = mount.is_folder() || copy.is_some_and(|copy| copy.contents == Contents::Device);
     let is_saved = !is_optional || scope::included(draft).contains(&mount.name);
     // The backup of another copy has another program's files.
-    let is_primary = volume.and_then(|volume| volume.primary()) == copy;
+    let is_primary = volume.and_then(|volume| volume.home()) == copy;
     copy.is_none_or(|copy| copy.contents != Contents::Remote)
         .then(|| LocalData {
             name: mount.name.clone(),

@@ -46,6 +46,8 @@ pub struct Disks {
     pub data_disk: BTreeMap<NodeId, bool>,
     /// For the volumes named here, the rows that were written: no task may run with fewer.
     pub acknowledged: BTreeMap<String, u64>,
+    /// The volumes to which no program writes.
+    pub unwritten: BTreeSet<String>,
     /// The last step that each board has performed of each operation.
     performed: BTreeMap<(Option<NodeId>, OperationId), u32>,
 }
@@ -98,6 +100,7 @@ fn write(simulated: &mut SimulatedCluster, task: &Task) {
     // One on a board that was cut off is ended as soon as the board hears of that.
     let is_cut_off = simulated.stale.contains(&task.id) && !task.is_wanted();
     for mount in local_mounts(simulated, task) {
+        let is_idle = is_idle || simulated.disks.unwritten.contains(&mount.name);
         let rows = simulated
             .disks
             .rows

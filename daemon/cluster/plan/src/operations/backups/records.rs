@@ -1,6 +1,6 @@
 //! The volumes' last backups. A record counts only while one of the places has the repository that it names.
 
-use super::{anonymous, home};
+use super::anonymous;
 use crate::draft::Draft;
 use management::{AnonymousBackup, App, SavedVolume};
 use model::settings::backup::ID;
@@ -91,11 +91,12 @@ pub(super) fn of_saved(draft: &Draft<'_>, place: BackupPlace, saved: &SavedVolum
     })
 }
 
-/// Records a complete backup of a volume's primary copy.
+/// Records a complete backup of the copy that programs use, even if that copy is empty.
 pub(super) fn record(draft: &mut Draft<'_>, place: BackupPlace, saved: &SavedVolume) {
-    let is_primary =
-        draft.volume_named(&saved.name).is_some() || home(draft, &saved.name).as_ref() == Some(&saved.node);
-    let Some(backup) = of_saved(draft, place, saved).filter(|_| is_primary) else {
+    let home = draft.local_volume(&saved.name).and_then(|volume| volume.home());
+    let is_home =
+        draft.volume_named(&saved.name).is_some() || home.is_some_and(|copy| copy.node == saved.node);
+    let Some(backup) = of_saved(draft, place, saved).filter(|_| is_home) else {
         return;
     };
     edit(draft, &saved.name, |records| {

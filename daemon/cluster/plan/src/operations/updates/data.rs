@@ -188,14 +188,14 @@ fn rest_of_app(draft: &Draft<'_>, service: &Service) -> Vec<ServiceId> {
     others.iter().map(|other| other.id.clone()).collect()
 }
 
-/// The board that has a volume's files, for a task that waits out a backoff and so has no board yet.
+/// The board that has a volume, even an empty one, for a task that waits out a backoff and so has no board yet.
 pub(super) fn home(draft: &Draft<'_>, name: &str) -> Option<NodeId> {
     match draft.volume_named(name) {
         Some(volume) => volume
             .writer
             .clone()
             .or_else(|| Some(volume.copies.first()?.node.clone())),
-        None => Some(draft.local_volume(name)?.primary()?.node.clone()),
+        None => Some(draft.local_volume(name)?.home()?.node.clone()),
     }
 }
 

@@ -35,12 +35,21 @@ pub(super) fn next(
     for service in services(members).filter(|_| !skips_backup(operation)) {
         copies.extend(data::to_save(draft, service)?);
     }
-    let is_outdated = |stop: &AppStop| {
-        services(members).any(|service| draft.is_app_stopped(service)) || stop.volumes != data::names(&copies)
-    };
-    if stops::of_update(operation).is_some_and(is_outdated) {
-        return Ok(Some(cancel(operation, "a user has changed the app meanwhile")));
+
+    if let Some(stop) = stops::of_update(operation) {
+        let has_other_volumes = stop.volumes != data::names(&copies);
+
+        // Unlike a cancellation, a failure has a backoff and a condition, so no loop keeps stopping the app.
+        if has_other_volumes && operation.is_automatic {
+            return Err("the app's volumes have changed during its backup"
+                .to_owned()
+                .into());
+        }
+        if has_other_volumes || services(members).any(|service| draft.is_app_stopped(service)) {
+            return Ok(Some(cancel(operation, "a user has changed the app meanwhile")));
+        }
     }
+
     if operation.status.phase == Phase::Queued {
         return begin(draft, operation, members, !copies.is_empty());
     }
