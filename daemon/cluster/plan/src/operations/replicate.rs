@@ -54,7 +54,13 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Replicate) -> Result<Notice, Strin
         .into_iter()
         .flat_map(|volume| &volume.copies);
     if let Some(other) = copies.find(|copy| copy.node != spec.node && draft.node(&copy.node).is_some()) {
+        let is_unconfirmed = other.is_superseded && other.arrived_at.is_some();
         let other = &other.board;
+        if is_unconfirmed {
+            return Err(format!(
+                "{other} may still have a copy of {name} from a move that was undone: try again in a minute"
+            ));
+        }
         return Err(format!(
             "{other} has a volume {name} too, but a replicated volume's name must be unique in the cluster: remove that volume \
              (docker volume rm {other}/{name})"

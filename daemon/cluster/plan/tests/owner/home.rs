@@ -439,6 +439,15 @@ impl Home {
             bramble_plan::prepare_recovery(&simulated.view, &input, simulated.now, &mut simulated.rng)
                 .unwrap();
         simulated.commit(&changes);
+
+        // The board starts its store as the only manager, as --force-new-cluster does.
+        for other in simulated.boards().into_iter().filter(|board| *board != me) {
+            simulated.edit_node(other, |node| {
+                node.spec.role = NodeRole::Worker;
+                node.membership.role = NodeRole::Worker;
+            });
+        }
+
         for node in simulated.view.nodes() {
             let report = bramble_plan::NodeReport {
                 state: NodeState::Down,

@@ -296,8 +296,16 @@ fn lose_card(home: &mut Home, _: &mut StdRng) {
 }
 
 fn protect(home: &mut Home, _: &mut StdRng) {
-    home.carry_out(&protection())
-        .unwrap_or_else(|error| panic!("{error}: {:?}", disks::show(&home.simulated)));
+    let mut result = home.carry_out(&protection());
+    if result
+        .as_ref()
+        .is_err_and(|error| error.contains("try again in a minute"))
+    {
+        home.pass(60);
+        result = home.carry_out(&protection());
+    }
+
+    result.unwrap_or_else(|error| panic!("{error}: {:?}", disks::show(&home.simulated)));
     assert_eq!(home.status().risks, [""; 0]);
 }
 

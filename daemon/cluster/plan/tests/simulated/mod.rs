@@ -136,7 +136,7 @@ impl SimulatedCluster {
         *self = Self {
             view: saved,
             now: self.now,
-            rng: StdRng::seed_from_u64(self.commits),
+            rng: StdRng::seed_from_u64(self.rng.random()),
             joined: self.joined,
             disks,
             ..Self::new(0, 0)
