@@ -401,7 +401,7 @@ fn lose_all(home: &mut Home, _: &mut StdRng) {
     home.back_up_all();
     home.restored.clear();
     let first = home.simulated.boards()[0];
-    let next = home.simulated.boards().last().unwrap() + 1;
+    let next = home.simulated.boards().iter().max().unwrap() + 1;
     let id = home.burn_down([&format!("board-{first}"), &format!("board-{next}")]);
     home.follow(&id).unwrap();
     home.check_one_moment();
