@@ -76,7 +76,7 @@ impl HeldSnapshots {
             .0
             .iter()
             .rfind(|held| held.lost.is_some() && held.backup.volume == name)?;
-        if held.backup.snapshot == chosen.id || held.backup.time > chosen.timestamp() {
+        if chosen.has_id(&held.backup.snapshot) || held.backup.time > chosen.timestamp() {
             return None;
         }
 

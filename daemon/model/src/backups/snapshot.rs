@@ -39,6 +39,8 @@ pub enum SnapshotTag {
     Services,
     /// Of an image: its ID.
     Image,
+    /// An ID that the snapshot had before a repair rewrote it.
+    FormerId,
 }
 
 impl SnapshotTag {
@@ -56,6 +58,7 @@ impl SnapshotTag {
             Self::Read => "read:",
             Self::Services => "services:",
             Self::Image => "image:",
+            Self::FormerId => "was:",
         }
     }
 
@@ -191,6 +194,15 @@ impl Snapshot {
     /// The first value of a tag.
     pub fn tag(&self, tag: SnapshotTag) -> Option<&str> {
         self.values(tag).next()
+    }
+
+    /// True if its ID, or an ID from before a repair, has this prefix. The cluster and its advice keep the ID that they
+    /// have first seen.
+    pub fn has_id(&self, prefix: &str) -> bool {
+        self.id.starts_with(prefix)
+            || self
+                .values(SnapshotTag::FormerId)
+                .any(|id| id.starts_with(prefix))
     }
 
     /// Its time.

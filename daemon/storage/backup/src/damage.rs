@@ -182,6 +182,9 @@ impl Opened {
         }
         let before = snapshot.id;
         snapshot.original.get_or_insert(before);
+        snapshot
+            .tags
+            .add(model::SnapshotTag::FormerId.with(before.to_hex().as_str()));
         snapshot.tree = loss.replacement.unwrap_or(snapshot.tree);
         match loss.count() {
             0 => snapshot.tags.remove_all(&Vec::from_iter(DAMAGED.parse().ok())),

@@ -63,17 +63,18 @@ impl Opened {
             });
         }
         self.remove_chosen(retention.days, |files| {
+            let all = in_order(files.iter());
+
+            // A repair gives a snapshot another ID, and the cluster still holds it by an earlier one.
+            let is_held = |one: &&model::Snapshot| {
+                let mut former = one.values(model::SnapshotTag::FormerId);
+                former.any(|id| retention.protected.iter().any(|held| held == id))
+            };
+            let repaired = all.iter().filter(is_held).map(|one| one.id.clone());
+
             let mut retention = retention.clone();
-            // A repair gives a snapshot another ID, and the cluster still holds it by the first.
-            for file in files {
-                if file
-                    .original
-                    .is_some_and(|id| retention.protected.contains(&id.to_hex().to_string()))
-                {
-                    retention.protected.push(file.id.to_hex().to_string());
-                }
-            }
-            retention.old(&in_order(files.iter()), now)
+            retention.protected.extend(repaired);
+            retention.old(&all, now)
         })
     }
 

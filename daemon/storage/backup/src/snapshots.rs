@@ -6,7 +6,7 @@ use crate::error::Error;
 use crate::kind::Kind;
 use crate::repository::Opened;
 use crate::storage::Listing;
-use model::Snapshot;
+use model::{Snapshot, SnapshotTag};
 use rustic_core::jiff::Timestamp;
 use rustic_core::repofile::{SnapshotFile, SnapshotId};
 use rustic_core::{Id, RusticResult};
@@ -30,6 +30,13 @@ pub(crate) fn is_own(file: &SnapshotFile) -> bool {
 
 fn describe(file: &SnapshotFile) -> Snapshot {
     let summary = file.summary.as_ref();
+
+    // Repairs by earlier releases have noted only the first ID.
+    let mut tags: Vec<String> = file.tags.iter().cloned().collect();
+    let original = file.original.filter(|id| *id != file.id);
+    let original = original.map(|id| SnapshotTag::FormerId.with(id.to_hex().as_str()));
+    tags.extend(original.filter(|tag| !file.tags.contains(tag)));
+
     Snapshot {
         id: file.id.to_hex().to_string(),
         time: file.time.timestamp().to_string(),
@@ -45,7 +52,7 @@ fn describe(file: &SnapshotFile) -> Snapshot {
             .iter()
             .map(|id| id.to_hex().to_string())
             .collect(),
-        tags: file.tags.iter().cloned().collect(),
+        tags,
     }
 }
 

@@ -104,7 +104,7 @@ fn marks(listing: &BackupListing, held: &HeldSnapshots, one: &Snapshot) -> Strin
         one.twin.then_some("twin: another board had the volume"),
         held.0
             .iter()
-            .any(|held| held.backup.snapshot == one.id)
+            .any(|held| one.has_id(&held.backup.snapshot))
             .then_some("held"),
         one.defect(),
     ];

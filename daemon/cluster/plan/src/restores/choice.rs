@@ -18,7 +18,7 @@ fn of_volume<'a>(all: &'a [Snapshot], name: &str) -> Result<Vec<&'a Snapshot>, E
 /// The volume's only backup whose ID has this prefix.
 pub(super) fn by_id<'a>(all: &'a [Snapshot], name: &str, id: &str) -> Result<&'a Snapshot, Error> {
     let mut fitting = of_volume(all, name)?;
-    fitting.retain(|snapshot| snapshot.id.starts_with(id));
+    fitting.retain(|snapshot| snapshot.has_id(id));
 
     match fitting[..] {
         [only] => Ok(only),

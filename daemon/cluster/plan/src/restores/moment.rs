@@ -37,7 +37,7 @@ pub(super) fn choose(
     let all = id.map_or_else(|| listing.candidates(), |_| listing.snapshots.clone());
     let mut usable: Vec<&Snapshot> = all.iter().filter(|one| !one.twin).collect();
     if let Some(id) = id {
-        let chosen = all.iter().find(|one| one.id.starts_with(id));
+        let chosen = all.iter().find(|one| one.has_id(id));
         let chosen = chosen
             .ok_or_else(|| Error::NotFound(format!("no backup has the id {id}: see bramble backup ls")))?;
         usable.retain(|one| one.tag(SnapshotTag::Moment) == chosen.tag(SnapshotTag::Moment));

@@ -214,3 +214,22 @@ fn a_repaired_snapshot_keeps_its_hold() {
     assert_eq!(board.open().forget_later(1, &held).unwrap().removed, 0);
     assert_eq!(board.open().forget_later(1, &[]).unwrap().removed, 1);
 }
+
+#[test]
+fn a_snapshot_answers_to_each_id_that_its_repairs_have_given_it() {
+    let board = with_photos();
+    let snapshot = || board.open().snapshots().unwrap().remove(0);
+    let first = snapshot().id;
+
+    flip(&board.files(Kind::Pack)[0], 1_050_000);
+    check(&board);
+    let second = snapshot().id;
+
+    // The next backup has the lost file again, so the first snapshot is whole once more.
+    board.save();
+    check(&board);
+    let third = snapshot();
+
+    assert!(first != second && second != third.id);
+    assert!(third.has_id(&first) && third.has_id(&second));
+}
