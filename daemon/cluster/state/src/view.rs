@@ -64,10 +64,14 @@ impl View {
 
     /// The unfinished import that fills the volume with this name.
     pub fn import_of_volume(&self, name: &str) -> Option<UnfinishedImport> {
-        let mut imports = self
-            .configs()
-            .filter_map(|config| UnfinishedImport::of_config(&config.spec));
-        imports.find(|import| import.volumes.contains(name))
+        self.unfinished_imports()
+            .find(|import| import.volumes.contains(name))
+    }
+
+    /// The imports of apps that are under way, or were interrupted.
+    pub fn unfinished_imports(&self) -> impl Iterator<Item = UnfinishedImport> {
+        self.configs()
+            .filter_map(|config| UnfinishedImport::of_config(&config.spec))
     }
 
     /// The services and standalone containers of an app, by id.

@@ -1,7 +1,7 @@
 //! Conditions of whole apps.
 
 use crate::ClusterView;
-use management::{App, AppStatus};
+use management::{App, AppStatus, UnfinishedImport};
 use model::{Condition, ConditionKind, Notice, Subject, SubjectKind, notice};
 
 pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
@@ -12,10 +12,24 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
         .filter_map(|app| unfinished_restore(cluster, app));
     failed
         .chain(unfinished)
+        .chain(
+            cluster
+                .view
+                .unfinished_imports()
+                .map(|import| unfinished_import(&import)),
+        )
         .chain(cluster.view.apps().filter_map(|app| newer_file(cluster, app)))
         .chain(at_risk(cluster))
         .chain(super::backup_scope::conditions(cluster))
         .collect()
+}
+
+fn unfinished_import(import: &UnfinishedImport) -> Condition {
+    let message = format!("its import from {} has not finished", import.host);
+
+    Condition::new(ConditionKind::ImportUnfinished, message)
+        .about(Subject::new(SubjectKind::App, &import.app, ""))
+        .advise(format!("wait if that command still runs. {}", import.advice()))
 }
 
 fn newer_file(cluster: &ClusterView, app: &App) -> Option<Condition> {

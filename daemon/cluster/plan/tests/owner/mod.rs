@@ -371,7 +371,11 @@ fn interrupt_import(home: &mut Home, _: &mut StdRng) {
     .unwrap_err();
     assert_eq!(refusal, import.refusal("posts"));
 
-    submit(edit(Edit::Remove)).unwrap();
+    assert!(home.is_told("import-unfinished"));
+    disks::request(&mut home.simulated, |one| {
+        edit(Edit::Remove).decide(&one.view, &one.reports, one.now, &mut one.rng)
+    })
+    .unwrap();
 }
 
 /// The owner names one volume, and gets the app.

@@ -161,6 +161,8 @@ kinds! {
     AppFileNewer = "app-file-newer", Hint;
     /// A restore of the app ended halfway, so its volumes may be of two moments.
     RestoreUnfinished = "restore-unfinished", Critical;
+    /// The import of the app from another server is under way, or was interrupted.
+    ImportUnfinished = "import-unfinished", Hint;
     /// The app is to survive the loss of a board, and would not.
     AppUnprotected = "app-unprotected", Warning;
     /// No board that is up has a complete copy of the replicated volume.
