@@ -256,7 +256,25 @@ fn conflicts_and_failures_are_explained(shop: &Project<'_>) -> Result<()> {
         "exec: \" [31mred",
     )?;
     shop.app("rm other --yes").ok()?;
-    contains(&shop.app("versions other").fails()?, "no compose file of other")
+    contains(&shop.app("versions other").fails()?, "no compose file of other")?;
+    a_deployment_fails_if_its_app_is_removed(shop)
+}
+
+fn a_deployment_fails_if_its_app_is_removed(shop: &Project<'_>) -> Result<()> {
+    let file = "services: {a: {image: alpine, deploy: {placement: {constraints: [node.labels.none==1]}}}}";
+    shop.write("gone.yaml", file)?;
+    let output = shop.folder.join("gone.txt");
+
+    std::thread::scope(|scope| {
+        let deploying = scope.spawn(|| shop.app("deploy gone --file gone.yaml 2>gone.txt").fails());
+        shop.lab.wait_for("the command's diagnosis", TIMEOUT, || {
+            contains(&fs::read_to_string(&output)?, "No board can run it").map(Some)
+        })?;
+
+        shop.app("rm gone --yes").ok()?;
+        deploying.join().ok().context("the deployment has panicked")?
+    })?;
+    contains(&fs::read_to_string(&output)?, "gone was removed before it ran")
 }
 
 fn data_and_secrets_outlast_the_app(shop: &Project<'_>) -> Result<()> {

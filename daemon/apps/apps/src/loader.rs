@@ -160,8 +160,15 @@ impl Loader {
         if let Some(board) = &self.board {
             let input = options::encode(files, options);
             match Box::pin(board.call(management::api::load_compose(&input))).await {
-                // The previous release lacks the route, and tells only administrators so.
-                Err(error) if matches!(error.status(), 403 | 404) => {}
+                // The previous release lacks the route.
+                Err(error) if error.status() == 404 => {}
+                // That release tells only administrators so.
+                Err(error) if error.status() == 403 => {
+                    return Err(Error::Forbidden(format!(
+                        "This machine can't read the compose file with its own Docker Compose, and the board \
+                         refuses to: {error}. A board of an earlier release refuses every role."
+                    )));
+                }
                 output => return output,
             }
         }

@@ -64,8 +64,9 @@ impl Wanted {
             return Ok(());
         }
         Err(Error::Invalid(format!(
-            "the backup of {} is damaged, so the volume stays as it is. Restore the intact files under another name (--as NAME), \
-             or in its place (--partial). Lost: {}",
+            "the backup of {} is damaged, so the volume stays as it is. Choose an earlier backup (--snapshot ID) or \
+             the second place (--second). Or restore the volume's intact files: bramble restore --volume, with --as NAME \
+             or with --replace --partial. Lost: {}",
             self.volume(),
             in_volume(lost).join(", ")
         )))

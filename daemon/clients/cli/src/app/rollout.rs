@@ -71,6 +71,7 @@ fn is_watching(update: &Operation) -> bool {
 pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Option<Deployed>) -> anyhow::Result<()> {
     let (mut told, mut stable) = (BTreeMap::new(), 0);
     let (mut follower, mut ended): (Option<Follower>, Option<Box<Operation>>) = (None, None);
+    let mut had_waited = false;
     loop {
         // The tasks are read first, so that the update and the outcome tell whether they are those of a way back.
         let waiting = match deployed.is_some_and(|deployed| deployed.is_new) {
@@ -85,6 +86,13 @@ pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Option<Deployed>
             }
         }
         let status = patiently(|| apps::status(api, name)).await?.unwrap_or_default();
+
+        // Nothing waits in an app without services, but nothing runs there either.
+        if had_waited && status.services.is_empty() && status.update.is_none() {
+            bail!("{name} was removed before it ran");
+        }
+        had_waited |= !waiting.is_empty();
+
         let update = status
             .update
             .filter(|id| ended.as_ref().is_none_or(|ended| ended.id != *id));
