@@ -422,6 +422,8 @@ fn an_apps_restore_leaves_alone_what_the_app_only_reads() {
     crate::rehearsals::edit(home, "shop_web", |container| {
         container.mounts.as_mut().unwrap()[0].read_only = Some(true);
     });
+    crate::simulated::spec::change(&mut home.simulated, "shop_web", &["force"]);
+    home.until("the read-only task", |home| home.status().only_reads("photos"));
     home.until_running();
     home.back_up();
 

@@ -86,13 +86,6 @@ pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Option<Deployed>
             }
         }
         let status = patiently(|| apps::status(api, name)).await?.unwrap_or_default();
-
-        // Nothing waits in an app without services, but nothing runs there either.
-        if had_waited && status.services.is_empty() && status.update.is_none() {
-            bail!("{name} was removed before it ran");
-        }
-        had_waited |= !waiting.is_empty();
-
         let update = status
             .update
             .filter(|id| ended.as_ref().is_none_or(|ended| ended.id != *id));
@@ -106,6 +99,13 @@ pub(super) async fn wait(api: &ApiClient, name: &str, deployed: Option<Deployed>
                 return Err(Box::pin(with_advice(api, name, text)).await);
             }
         }
+
+        // Nothing waits in an app without services, but nothing runs there either.
+        if had_waited && status.services.is_empty() && follower.is_none() {
+            bail!("{name} was removed before it ran");
+        }
+        had_waited |= !waiting.is_empty();
+
         if let Some(refusal) = status.app.start_refusal().filter(|_| !waiting.is_empty()) {
             bail!("{refusal}");
         }

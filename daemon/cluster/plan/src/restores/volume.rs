@@ -59,6 +59,7 @@ pub(super) fn plan(chooser: &Chooser<'_>, wish: &VolumeWish) -> Result<RestorePl
     }
 
     let spec = Restore {
+        excluded: model::Exclusions::default(),
         snapshot: chosen.snapshot.id.clone(),
         source: wish.volume.clone(),
         volume: name.to_owned(),
