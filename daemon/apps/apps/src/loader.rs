@@ -316,11 +316,11 @@ mod tests {
     use super::*;
     use crate::upstream::Base;
 
-    #[test]
-    fn without_confinement_no_file_of_a_stranger_is_read() {
+    #[tokio::test]
+    async fn without_confinement_no_file_of_a_stranger_is_read() {
         let loader = Loader {
             lacks_confinement: true,
-            ..Loader::unconfined()
+            ..Loader::unconfined().with_program("/bin/true")
         };
         for (origin, base, is_read) in [
             (Some("gitea"), None, true),
@@ -332,7 +332,9 @@ mod tests {
                 base,
                 ..Source::default()
             };
-            assert_eq!(loader.for_source(&source).needs_board, !is_read, "{origin:?}");
+            let loader = loader.for_source(&source);
+            let output = loader.run(Files::new(), &ComposeOptions::default()).await;
+            assert_eq!(output.is_ok(), is_read, "{origin:?}");
         }
     }
 }
