@@ -30,6 +30,8 @@ pub enum Input {
     DiskLinks,
     /// A task has left an anonymous volume.
     LeftVolumes,
+    /// The volumes that lack the expected data.
+    UnexpectedVolumes,
     /// The containers that hang.
     HungContainers,
     /// The hardware watchdog's status.
@@ -147,6 +149,13 @@ fn subscribe(backend: &Backend, manager: Option<&Manager>, inputs: &[Input]) -> 
                     Some(((), volumes))
                 };
                 stream::unfold(backend.runtime.volumes().clone(), left).boxed()
+            }
+            Input::UnexpectedVolumes => {
+                let changed = |volumes: volumes::Volumes| async move {
+                    volumes.unexpected_changed().await;
+                    Some(((), volumes))
+                };
+                stream::unfold(backend.runtime.volumes().clone(), changed).boxed()
             }
             Input::HungContainers => changes(backend.runtime.hung()),
             Input::Watchdog => changes(backend.watchdog.subscribe()),

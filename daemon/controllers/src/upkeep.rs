@@ -5,6 +5,7 @@ pub mod cluster_events;
 pub mod conditions;
 pub mod data_disks;
 pub mod hangs;
+pub mod held_containers;
 pub mod held_volumes;
 pub mod image_checks;
 pub mod image_cleanup;

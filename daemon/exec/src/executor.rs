@@ -5,7 +5,8 @@ use async_trait::async_trait;
 use futures::stream::BoxStream;
 use model::usage::BoardUsage;
 use model::{
-    ContainerStatus, FileKey, LogLine, LogOptions, NodeDescription, PortStatus, Task, TaskId, VolumeInventory,
+    ContainerStatus, ExpectedMarks, FileKey, LogLine, LogOptions, NodeDescription, PortStatus, Task, TaskId,
+    VolumeInventory,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,6 +29,9 @@ pub trait Executor: Send + Sync + 'static {
     async fn inventory(&self) -> VolumeInventory {
         VolumeInventory::default()
     }
+
+    /// Takes the marks that the cluster expects of the board's volumes. Comes before the tasks that mount them.
+    async fn expect_marks(&self, _expected: ExpectedMarks) {}
 
     /// Measures what the board and these tasks use. A figure stays the same until it has clearly changed.
     async fn usage(&self, _tasks: Vec<Task>) -> Option<BoardUsage> {

@@ -132,3 +132,4 @@ mod volume_move;
 mod volumes;
 mod vpn;
 mod whole_apps;
+mod wrong_data;

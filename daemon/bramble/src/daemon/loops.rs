@@ -10,10 +10,10 @@ use client::ApiClient;
 use controllers::image_sharing::boards_that_are_up;
 use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
-    alert_addresses, alerts, app_stores, cluster_events, conditions, data_disks, hangs, held_volumes,
-    image_checks, image_cleanup, image_names, images_of_copies, leaderless_alerts, leftover_volumes,
-    memory_pressure, moved_volumes, name_servers, operations, records, releases, remote, route_names,
-    sign_in, time_zone, usage_history,
+    alert_addresses, alerts, app_stores, cluster_events, conditions, data_disks, hangs, held_containers,
+    held_volumes, image_checks, image_cleanup, image_names, images_of_copies, leaderless_alerts,
+    leftover_volumes, memory_pressure, moved_volumes, name_servers, operations, records, releases, remote,
+    route_names, sign_in, time_zone, usage_history,
 };
 use dataplane::Network;
 use deployer::{commits, newer_files};
@@ -92,7 +92,7 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_board("the disks' cluster",          &[NodeState, Identity],       data_disks::follow_cluster);
     loops.on_board("volumes on disks",            &[Disks],                     data_disks::link_volumes);
     loops.on_board("conditions of disks",         &[Disks, DiskLinks],          data_disks::report);
-    loops.on_board("containers of missing disks", &[Disks, DiskLinks],          data_disks::hold_containers);
+    loops.on_board("containers without data",     &[Disks, DiskLinks, UnexpectedVolumes], held_containers::follow);
     loops.on_board("unknown disks",               &[Disks],                     data_disks::recognize);
     loops.on_board("moved disks",                 &[Disks],                     data_disks::forget_moved);
     loops.on_board("volumes that wait",           &[Session, NodeState],        held_volumes::release);

@@ -334,6 +334,11 @@ impl Session<'_> {
         if !assign.whole && assign.number != self.have + 1 {
             return Err(Status::data_loss("an assignment update was missed"));
         }
+        if assign.number == 1 || !assign.expected_marks.is_empty() {
+            let expected = serde_json::from_slice(&assign.expected_marks).unwrap_or_default();
+            self.worker.state.engine.executor.expect_marks(expected).await;
+        }
+
         let now = (self.worker.state.now)();
         let sent = assign.tasks.iter();
         let read = sent.map(|task| tasks::read(task, |id| self.worker.task(id), now));

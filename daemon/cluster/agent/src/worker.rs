@@ -250,6 +250,7 @@ impl Worker {
         let all = self.state.entries.lock().keys().cloned().collect();
         self.take(Vec::new(), all).await;
         self.confirm_complete().await;
+        self.state.engine.executor.expect_marks(Default::default()).await;
         let mut changes = self.changes();
         let ended =
             async { while !self.state.entries.lock().is_empty() && changes.changed().await.is_ok() {} };

@@ -1,7 +1,7 @@
 //! A user's choice of the authoritative copy of a local volume or folder. No choice removes files.
 
 use model::errdefs::Error;
-use model::{Contents, LocalCopy, LocalVolume, Node, NodeId, Timestamp};
+use model::{AppSnapshot, BackupPlace, Contents, LocalCopy, LocalVolume, Node, NodeId, Timestamp};
 use plan::Reports;
 use state::{Transaction, View};
 
@@ -72,6 +72,7 @@ pub fn start_empty(view: &View, reports: &Reports, name: &str, now: Timestamp) -
             if is_lost(copy) || has_lost_primary && copy.has_data() && copy.users.is_empty() {
                 copy.is_superseded = true;
                 copy.users.clear();
+                copy.forget_mark();
             }
         }
         volume.copies.retain(|copy| copy.contents != Contents::Missing);
@@ -97,10 +98,32 @@ fn change(
     let mut volume = (**old).clone();
     edit(&mut volume)?;
     volume.meta.updated_at = now;
+
+    let has_mismatch = |volume: &LocalVolume| volume.primary().is_some_and(|copy| copy.mismatch.is_some());
     let mut transaction = Transaction::new();
+    if has_mismatch(old) && !has_mismatch(&volume) {
+        transaction = hold_last_backups(view, old).unwrap_or(transaction);
+    }
     match volume.copies.is_empty() {
         true => transaction.remove(volume),
         false => transaction.update(volume),
     };
     Ok(transaction)
+}
+
+/// The owner continues with other files than the last backups have, which must therefore not expire unnoticed.
+fn hold_last_backups(view: &View, volume: &LocalVolume) -> Option<Transaction> {
+    let secret = view.backup_place(BackupPlace::First)?;
+    let mut status = view.place_status(BackupPlace::First).into_owned();
+
+    for backup in volume.last_backup.iter().chain(&volume.second_backup) {
+        let snapshot = AppSnapshot {
+            volume: volume.name.clone(),
+            snapshot: backup.snapshot.clone(),
+            time: backup.time,
+            ..AppSnapshot::default()
+        };
+        status.held.add(&[snapshot], &backup.repository);
+    }
+    Some(view.update_place(secret.clone(), status, false))
 }

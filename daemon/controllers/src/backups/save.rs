@@ -18,6 +18,10 @@ use model::{OperationId, SnapshotTag};
 use serde_json::json;
 use server::Error;
 use server::backend::backups::BackupRequest;
+use std::time::Duration;
+
+/// The time for a board that has just started to get its assignments.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Volumes that are to be saved.
 pub(super) struct SavingVolumes {
@@ -39,6 +43,15 @@ impl SavingVolumes {
         repository: Repository,
     ) -> Result<Self, Error> {
         let runtime = &backups.runtime;
+
+        // Otherwise a card that has gone back in time would make its old files the last backup.
+        let checked = tokio::time::timeout(SESSION_TIMEOUT, runtime.volumes().wait_for_expectations());
+        checked.await.map_err(|_| {
+            Error::Unavailable(
+                "the leader has not told this board yet which data its volumes must have".to_owned(),
+            )
+        })?;
+
         let containers = runtime.local().containers().await?;
         let users: Vec<User> = containers.iter().filter_map(User::of).collect();
 

@@ -97,6 +97,7 @@ impl Prepared {
                 Err(error) => return self.refusals.push((name, error.to_string())),
             }
         }
+        volumes.advance_mark(&name);
         if let Err(error) = note_exclusions(folder, &excluded) {
             tracing::warn!(%error, volume = name, "noting the excluded paths failed, saving all files");
             excluded = Exclusions::default();

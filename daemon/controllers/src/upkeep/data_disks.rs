@@ -1,24 +1,16 @@
-//! Connects the board's data disks to its volumes, containers and conditions. The loops are separate, because a disk that hangs may block the one
+//! Connects the board's data disks to its volumes and conditions. The loops are separate, because a disk that hangs may block the one
 //! that reads it. None of them polls on a board without data disks.
 
 use crate::Backend;
 use crate::access::data_disks::describe;
 use appliance::conditions::Source;
 use containers::Cluster as _;
-use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
-use futures::future::join_all;
 use model::settings::backup::REPOSITORY;
-use model::{
-    Backoff, BackupPlace, Condition, ConditionKind, DataDisk, DiskAction, DiskState, LocalContainer,
-    LocalState, Node,
-};
+use model::{Backoff, BackupPlace, Condition, ConditionKind, DataDisk, DiskAction, DiskState, Node};
 use node::LocalNodeState;
 use node::loop_inputs::Inputs;
-use runtime::Held;
 use server::peers::{Target, calls};
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -84,94 +76,6 @@ pub async fn report(backend: Arc<Backend>, mut inputs: Inputs) {
         backend.node.conditions.set(Source::Disks, conditions);
         inputs.changed().await;
     }
-}
-
-/// What containers can't use.
-#[derive(Default)]
-struct Lost {
-    volumes: BTreeSet<String>,
-    folders: Vec<PathBuf>,
-}
-
-impl Lost {
-    /// What is on the disks that are closed, and on those that were `interrupted`. Blocks.
-    fn find(volumes: &volumes::Volumes, state: &Path, interrupted: &BTreeSet<String>) -> Self {
-        let mut lost = Self {
-            volumes: volumes.hold_offline(),
-            folders: Vec::new(),
-        };
-        let on_disks = volumes.on_disks().into_iter();
-        lost.volumes.extend(
-            on_disks
-                .filter(|(_, disk)| interrupted.contains(disk))
-                .map(|(name, _)| name),
-        );
-        let disks =
-            fsutil::data_disks::all(state).filter(|disk| !disk.is_open || interrupted.contains(&disk.name));
-        lost.folders
-            .extend(disks.map(|disk| state.join(fsutil::data_disks::FOLDER).join(disk.name)));
-        lost
-    }
-
-    fn is_used_by(&self, container: &LocalContainer) -> bool {
-        container.mounts.iter().any(|mount| {
-            self.volumes.contains(&mount.name)
-                || self
-                    .folders
-                    .iter()
-                    .any(|folder| Path::new(&mount.source).starts_with(folder))
-        })
-    }
-}
-
-async fn lost(backend: &Backend, interrupted: BTreeSet<String>) -> Lost {
-    let (volumes, state) = (
-        backend.runtime.volumes().clone(),
-        backend.node.config.state_dir.clone(),
-    );
-    run_blocking(move || Lost::find(&volumes, &state, &interrupted))
-        .await
-        .unwrap_or_default()
-}
-
-/// Stops the containers of a disk that is closed, and starts them again when it is back. That needs no leader.
-pub async fn hold_containers(backend: Arc<Backend>, mut inputs: Inputs) {
-    let (mut held, mut interrupted) = (Vec::new(), BTreeSet::new());
-    loop {
-        interrupted.append(&mut backend.disks.take_interrupted());
-        if !interrupted.is_empty()
-            && hold(&backend, &lost(&backend, interrupted.clone()).await, &mut held).await
-        {
-            interrupted.clear();
-        }
-        if !held.is_empty() {
-            let lost = lost(&backend, BTreeSet::new()).await;
-            let free = held.extract_if(.., |(container, _)| !lost.is_used_by(container));
-            join_all(free.map(|(_, held)| held.release(true)).collect::<Vec<_>>()).await;
-        }
-        inputs.changed().await;
-    }
-}
-
-/// Stops the containers that use what is lost; false if that has to be tried again.
-async fn hold(backend: &Backend, lost: &Lost, held: &mut Vec<(LocalContainer, Held)>) -> bool {
-    let local = backend.runtime.local();
-    let Ok(mut users) = local.containers().await else {
-        return false;
-    };
-    users.retain(|one| matches!(one.state, LocalState::Running | LocalState::Paused) && lost.is_used_by(one));
-    let stops = join_all(users.iter().map(|container| local.hold(container))).await;
-    let mut is_complete = true;
-    for (container, stopped) in users.into_iter().zip(stops) {
-        match stopped {
-            Ok(stopped) => held.push((container, stopped)),
-            Err(error) => {
-                tracing::info!(container = container.id, %error, "stopping a container of a missing disk failed, retrying");
-                is_complete = false;
-            }
-        }
-    }
-    is_complete
 }
 
 /// Asks whether the cluster knows a data disk that this board has never used: the store has volumes or backups on the disk, or another

@@ -213,6 +213,15 @@ impl Executor for Runtime {
             .unwrap_or_default()
     }
 
+    async fn expect_marks(&self, expected: model::ExpectedMarks) {
+        let volumes = self.engine.volumes.clone();
+        volumes.expect(expected);
+
+        // A disk that hangs must not stall the session. Each mount checks its own volume anyway.
+        let checked = run_blocking(move || volumes.check_marks());
+        let _ = tokio::time::timeout(std::time::Duration::from_secs(1), checked).await;
+    }
+
     async fn usage(&self, tasks: Vec<Task>) -> Option<model::usage::BoardUsage> {
         let (engine, now) = (self.engine.clone(), tokio::time::Instant::now());
         // An empty report makes the leader forget figures from before a change of the kernel.

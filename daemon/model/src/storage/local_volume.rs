@@ -1,6 +1,6 @@
 //! Local volumes and folders of boards: where their files are. `plan` keeps these objects from the boards' inventories, and places tasks by them.
 
-use crate::{Labels, Meta, NodeId, Timestamp};
+use crate::{DataMark, Labels, Meta, Mismatch, NodeId, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,6 +63,10 @@ pub struct LocalCopy {
     /// The time at which an operation put files there, until the board reports them: an older inventory may still be under way.
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub arrived_at: Option<Timestamp>,
+    /// The newest mark that its board has reported, and that the cluster therefore expects.
+    pub mark: Option<DataMark>,
+    /// Set while the board's volume differs from that mark. No program uses the copy until the owner decides.
+    pub mismatch: Option<Mismatch>,
 }
 
 /// What a copy holds.
@@ -79,7 +83,7 @@ pub enum Contents {
     Device,
     /// Files on a server or in memory, which bind no task to the board.
     Remote,
-    /// The copy had files, and the board has another card now, or has forgotten their data disk.
+    /// The copy had files, and the board has lost them, has another card now, or has forgotten their data disk.
     Missing,
 }
 
@@ -144,7 +148,12 @@ pub struct VolumeBackup {
 impl LocalCopy {
     /// True if its board lacks its files, for now or for good.
     pub fn is_unavailable(&self) -> bool {
-        self.is_offline || self.contents == Contents::Missing
+        self.is_offline || self.contents == Contents::Missing || self.mismatch.is_some()
+    }
+
+    /// Takes whatever its board reports next for the expected data.
+    pub fn forget_mark(&mut self) {
+        (self.mark, self.mismatch) = (None, None);
     }
 
     /// True if a program would miss this copy.
@@ -241,10 +250,12 @@ impl LocalVolume {
         let mut users = BTreeSet::new();
         if let Some(old) = self.copies.iter_mut().find(|copy| Some(&copy.node) == from) {
             (old.is_superseded, old.arrived_at) = (true, None);
+            old.forget_mark();
             users = std::mem::take(&mut old.users);
         }
         let new = self.copy_entry(to, board);
         (new.contents, new.is_superseded, new.arrived_at) = (Contents::Files, false, Some(now));
+        new.forget_mark();
         new.users.append(&mut users);
     }
 
@@ -276,6 +287,10 @@ pub struct VolumeInventory {
     /// The folder in which the board shows its data disks; absent before protocol 4.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disks_folder: Option<String>,
+    /// The IDs of the marks whose data the board has lately removed or replaced on request; absent if the
+    /// board's release keeps no marks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retired_marks: Option<BTreeSet<String>>,
     /// The volumes by name.
     pub volumes: BTreeMap<String, InventoryEntry>,
 }
@@ -293,6 +308,9 @@ pub struct InventoryEntry {
     /// The data disk that has its files. If that is not among [`VolumeInventory::data_disks`], the volume is offline.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub data_disk: Option<String>,
+    /// Its mark; absent while that can't be known, as during a move or a restore.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mark: Option<DataMark>,
 }
 
 impl VolumeInventory {

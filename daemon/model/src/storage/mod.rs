@@ -2,6 +2,7 @@
 
 pub(crate) mod copy_files;
 pub(crate) mod data_disk;
+pub(crate) mod data_mark;
 pub(crate) mod data_name;
 pub(crate) mod disk;
 pub(crate) mod exclusions;

@@ -58,6 +58,7 @@ impl Volumes {
                 "a replicated volume has this name: choose another name".to_owned(),
             ));
         }
+        self.check_mark(&name);
         self.check_not_held(&name)?;
         let failed = |error: std::io::Error| VolumeError::Failed(format!("create {name}: {error}"));
         if disk.is_none() && self.find(&name).is_none() {

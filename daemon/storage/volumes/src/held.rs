@@ -1,7 +1,7 @@
 //! Held volume names, which no container may start using for now.
 
-use super::{Journal, Side, VolumeError, Volumes, device, folder_names};
-use model::{ContainerSpec, OperationId};
+use super::{Journal, Side, VolumeError, Volumes, device, folder_names, marks};
+use model::{ContainerSpec, Mismatch, OperationId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -17,6 +17,8 @@ pub(crate) struct HeldNames {
     pub local: Option<BTreeSet<String>>,
     /// Volumes whose data disks are missing, with those disks.
     pub offline: BTreeMap<String, String>,
+    /// Volumes that lack the data which the cluster expects.
+    pub unexpected: BTreeMap<String, Mismatch>,
 }
 
 impl HeldNames {
@@ -26,6 +28,12 @@ impl HeldNames {
             |disk| format!("waiting for volume {name}: its disk {disk} is missing (see bramble disk ls)");
         self.undecided_reason(name)
             .or_else(|| self.offline.get(name).map(offline))
+            .or_else(|| Some(marks::reason(name, *self.unexpected.get(name)?)))
+    }
+
+    /// True while an operation or the managers have to decide which files a name stands for.
+    pub fn is_undecided(&self, name: &str) -> bool {
+        self.undecided_reason(name).is_some()
     }
 
     /// The same for holds that wait for a decision of the managers.
@@ -83,7 +91,8 @@ impl Volumes {
         }
     }
 
-    /// Refuses to restore a volume whose name is held. A restore is the way to go on without a missing disk.
+    /// Refuses to restore a volume whose name is held. A restore is the way to go on without a missing disk, or
+    /// without the expected data.
     pub(crate) fn check_restorable(&self, name: &str) -> Result<(), VolumeError> {
         let reason = self.shared.held.borrow().undecided_reason(name);
         reason.map_or(Ok(()), |reason| Err(VolumeError::Failed(reason)))
@@ -95,11 +104,11 @@ impl Volumes {
             .await;
     }
 
-    /// The same for restores only, before a prepared container starts. Sealed files are hard links to the volume's files, so the
-    /// container would write into the restored data.
-    pub async fn wait_while_restored(&self, container: &ContainerSpec) {
+    /// The same for restores and unexpected data only, before a prepared container starts. Sealed files are
+    /// hard links to the volume's files, so the container would write into the restored data.
+    pub async fn wait_before_start(&self, container: &ContainerSpec) {
         self.wait_while(container, |held, name| {
-            matches!(held.side(name), Some(Side::Restoring { .. }))
+            matches!(held.side(name), Some(Side::Restoring { .. })) || held.unexpected.contains_key(name)
         })
         .await;
     }

@@ -30,6 +30,8 @@ impl Volumes {
     pub fn inventory(&self) -> VolumeInventory {
         // No volume is renamed meanwhile, which could hide it.
         let _lock = self.shared.lock.lock();
+        self.check_marks_locked();
+
         let entries = std::fs::read_dir(&self.shared.volumes);
         let entries = entries.and_then(|entries| entries.collect::<Result<Vec<_>, _>>());
         let mut inventory = VolumeInventory {
@@ -58,6 +60,7 @@ impl Volumes {
                 created_at: Some(volume.created_at).filter(|_| !self.is_offline(&name)),
                 is_anonymous: volume.is_anonymous(),
                 data_disk: self.disk_of(&name),
+                mark: self.mark_of(&name, volume.options.is_none() && !volume.is_anonymous()),
             });
             inventory.volumes.insert(name, entry.unwrap_or_default());
         }
@@ -77,6 +80,8 @@ impl Volumes {
             (entry.contents, entry.created_at) =
                 (Contents::Files, entry.created_at.or(Some(model::Timestamp::MAX)));
         }
+        // After the volumes: a move retires a mark without the lock.
+        inventory.retired_marks = Some(self.shared.marks.retired());
         if inventory.volumes.len() > MAX_INVENTORY {
             inventory.is_complete = false;
             inventory.volumes.retain(|_, entry| !entry.is_anonymous);

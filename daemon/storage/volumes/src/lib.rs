@@ -3,6 +3,7 @@
 //! ```text
 //!  STATE/volumes/NAME/_data          the files
 //!                     volume.json    creation time, labels, options, and whether it was filled
+//!                     mark.json      the identity and generation of the files
 //!                     leftover.json  the removed task whose anonymous volume it was
 //!  STATE/transfers/OPERATION         the journal of a move or restore that is not settled
 //!  STATE/containers/ID/volumes.json  the volumes that a container uses
@@ -26,7 +27,7 @@
 //!          ├─ inventory (what the leader knows of them), sizes
 //!          ├─ places (the card, and data disks)
 //!          ├─ files (for users who browse them), put_back (restored folders on their way in)
-//!          ├─ held (names that containers wait for)
+//!          ├─ held (names that containers wait for), marks (the check at the mount)
 //!          └─ mount (for a container: device, fill)
 //! ```
 
@@ -40,6 +41,7 @@ mod folders;
 mod held;
 mod inventory;
 pub mod leftovers;
+mod marks;
 mod metadata;
 mod mount;
 pub mod move_decisions;
@@ -145,6 +147,7 @@ struct Shared {
     lock: Mutex<()>,
     /// Names that no container begins to use.
     held: watch::Sender<HeldNames>,
+    marks: marks::Marks,
     /// The data disks that were open when the links were last updated.
     linked: Mutex<BTreeSet<String>>,
     /// Held while a volume is mounted or filled, by name.
@@ -203,8 +206,9 @@ impl Volumes {
                     journals,
                     undecided,
                     local,
-                    offline: BTreeMap::new(),
+                    ..HeldNames::default()
                 }),
+                marks: marks::Marks::open(state),
                 linked: Mutex::default(),
                 mount_locks: Mutex::default(),
                 acquired: Mutex::default(),
@@ -218,6 +222,7 @@ impl Volumes {
             replicated,
         };
         this.hold_offline();
+        this.check_marks();
         this
     }
 

@@ -67,7 +67,13 @@ impl Volumes {
                 // Without its options, files that belong on a server would be written to the card.
                 this.metadata(&used.name)?;
                 this.adopt(&used.name).map_err(failed)?;
-                this.create_locked(used.new_volume()).map(Some)
+                let volume = this.create_locked(used.new_volume())?;
+
+                // The leader tracks an anonymous volume once a task names it.
+                if volume.is_anonymous() && !used.anonymous && volume.options.is_none() {
+                    this.mark_of(&used.name, true);
+                }
+                Ok(Some(volume))
             });
             made.collect::<Result<Vec<Option<Volume>>, VolumeError>>()
         });

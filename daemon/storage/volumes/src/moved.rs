@@ -138,6 +138,7 @@ impl Leaving {
             self.volumes.discard_old(&place)?;
             std::fs::create_dir_all(moved(&self.volumes.home(name)))?;
             mark(&self.volumes.folder(name), to)?;
+            self.volumes.retire_mark(name);
             std::fs::rename(self.volumes.folder(name), &place)?;
             self.volumes.publish("destroy", name);
             // A container started just before would continue with the old files.

@@ -20,6 +20,7 @@ impl Volumes {
             None => return Err(VolumeError::NotFound(name.to_owned())),
             Some(_) => {}
         }
+        self.check_mark(name);
         self.check_not_held(name)?;
         let users = self.users(name)?;
         if !users.is_empty() {
@@ -69,6 +70,7 @@ impl Volumes {
     pub(crate) fn put_aside(&self, name: &str) -> Result<Option<PathBuf>, VolumeError> {
         let free = device::unmount(&self.data(name)).and_then(|()| device::check_free(&self.folder(name)));
         failed(name, free)?;
+        self.retire_mark(name);
         let aside = anonymous_id(name, &format!("{:?}", std::time::SystemTime::now()));
         let aside = self.home(name).join(format!("{UNFINISHED}{aside}"));
         match std::fs::rename(self.folder(name), &aside) {

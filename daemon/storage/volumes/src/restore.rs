@@ -19,11 +19,15 @@ const JUST_STARTED: &str =
 impl Volumes {
     /// Lists users' volumes whose files are on this board now, with their folders: local ones, and replicated ones that this board writes.
     pub fn with_files(&self) -> Vec<(String, PathBuf)> {
+        self.check_marks();
+        let unexpected = self.unexpected();
+
         // Files on servers are the servers' to back up, and are not mounted while unused.
         let local = self
             .list()
             .into_iter()
-            .filter(|volume| volume.options.is_none() && !self.is_offline(&volume.name));
+            .filter(|volume| volume.options.is_none() && !self.is_offline(&volume.name))
+            .filter(|volume| !unexpected.contains(&volume.name));
         let mut names: Vec<String> = local.map(|volume| volume.name).collect();
         let mounts = self.replicated.borrow();
         let mounted = mounts
@@ -157,6 +161,7 @@ impl Volumes {
 
     /// Makes the folder the local volume. The files that were there are in the folder afterwards. The caller holds the lock.
     pub(super) fn swap_in(&self, folder: &Path, name: &str) -> Result<(), VolumeError> {
+        self.retire_mark(name);
         let place = self.folder(name);
         let swapped = match self.find(name) {
             // An atomic exchange, so that the volume never goes missing.

@@ -246,6 +246,7 @@ impl Volumes {
         self.shared
             .held
             .send_modify(|held| drop(held.journals.remove(id)));
+        journal.volumes.iter().for_each(|name| self.check_mark(name));
         drop(lock);
         self.shared.changed.notify_one();
         Ok(())

@@ -10,6 +10,7 @@ pub(super) const EXAMPLES: &str = "\
 Examples:
   bramble volume use db board-2            if several boards have a volume db, use the copy on board-2
   bramble volume use /srv/media board-2    services and containers use that folder on board-2 from now on
+  bramble volume use db board-1            after the warning wrong-data: go on with the files that board-1 has
   bramble volume start-empty db            if the board with db is lost: start its services with no data
 
 Neither command removes files. The copy that is no longer used stays listed as BOARD/NAME, and

@@ -43,6 +43,7 @@ fn is_on_subjects_place(action: Action) -> bool {
         | Action::UseDisk
         | Action::ForgetDisk
         | Action::MoveVolumes
+        | Action::AcceptData
         | Action::Balance
         | Action::ReadLog
         | Action::UpgradeApp
@@ -106,6 +107,7 @@ fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Reme
             Ok(status) => whole_app::repeat_restore(view, &status?, id),
             Err(note) => note,
         },
+        Action::AcceptData => accept_data(id, &subject.name, target),
         Action::ReleaseBackups => release(view, id, target),
         Action::SettleLoss => html! {
             a.button href=(link(&["backups", "volume", subject.name.as_str(), target.as_str()])) { "See the backup" }
@@ -114,6 +116,25 @@ fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Reme
         Action::BackUp => Target(backups::TO, &[("volume", target)]).buttons(id, &[("run", "Back up now")]),
         _ => return None,
     })
+}
+
+/// The choices for a volume that lacks the expected data. `node` is empty if the volume is gone.
+fn accept_data(id: &str, volume: &str, node: &str) -> Markup {
+    let (question, action) = if node.is_empty() {
+        (
+            "Its apps start without their files. Any backups stay.",
+            ("start-empty", "Start without the data"),
+        )
+    } else {
+        (
+            "Its apps start with the files that the board has now, which may be old. Any backups stay.",
+            ("use", "Use these files"),
+        )
+    };
+    html! {
+        a.button href=(link(&["backups", "volume", volume])) { "See the backups" }
+        (Target("/act/storage", &[("volume", volume), ("node", node)]).confirm(id, question, action))
+    }
 }
 
 /// The question before the backups that a restore has passed over may expire.

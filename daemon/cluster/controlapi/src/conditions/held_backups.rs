@@ -28,7 +28,7 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
 fn of_passed_over(name: &str, held: &Held) -> Option<Condition> {
     let (place, HeldSnapshot { backup, .. }) = held.iter().rfind(|(_, one)| one.lost.is_none())?;
     let text = format!(
-        "a restore passed over its newer backup from {}, which is not part of a complete backup of its app, and is kept",
+        "it has continued without its newer backup from {}, which is kept",
         backup.time.strftime(TIME)
     );
     let advice = format!(

@@ -2,8 +2,8 @@
 
 use crate::ClusterView;
 use model::{
-    Condition, ConditionKind, Contents, LocalCopy, LocalVolume, Service, Severity, Subject, SubjectKind,
-    first_names, notice,
+    Condition, ConditionKind, Contents, LocalCopy, LocalVolume, Mismatch, RemedyAction, Service, Severity,
+    Subject, SubjectKind, first_names, notice,
 };
 use plan::{DataWait, data_waits};
 use rand::Rng;
@@ -30,7 +30,7 @@ pub(super) fn waits(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition>
     waits.into_iter().map(condition).collect()
 }
 
-/// Conflicting and superseded copies.
+/// Conflicting and superseded copies, and copies that lack the expected data.
 pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
     let mut all = Vec::new();
     for volume in cluster.view.local_volumes() {
@@ -48,7 +48,11 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
             .copies
             .iter()
             .filter_map(|copy| superseded(cluster, volume, copy));
-        let found = twins(cluster, volume).into_iter().chain(superseded);
+        let wrong = volume
+            .copies
+            .iter()
+            .filter_map(|copy| wrong_data(cluster, volume, copy));
+        let found = wrong.chain(twins(cluster, volume)).chain(superseded);
         all.extend(found.map(|one| one.about(Subject::volume(&volume.name))));
     }
     all
@@ -83,6 +87,38 @@ fn board_in_words(volume: &LocalVolume, copy: &LocalCopy) -> String {
         board if board == copy.board => board.to_owned(),
         node => format!("{} (node {node})", copy.board),
     }
+}
+
+fn wrong_data(cluster: &ClusterView, volume: &LocalVolume, copy: &LocalCopy) -> Option<Condition> {
+    // A board with another card holds the volume's name too.
+    let is_missing = copy.contents == Contents::Missing && copy.mark.is_some();
+    let mismatch = copy.mismatch.or(is_missing.then_some(Mismatch::Absent));
+    let mismatch = mismatch.filter(|_| cluster.view.node(&copy.node).is_some())?;
+    let (name, board) = (&volume.name, board_of(volume, copy));
+
+    let message = format!("it {}, so no program may use it", mismatch.predicate(&copy.board));
+    let mut choices = Vec::new();
+    if copy.mismatch == Some(Mismatch::Absent) {
+        choices.push("a repair of the file system may have moved its folder to lost+found".to_owned());
+    }
+    if volume.last_backup.is_some() || volume.second_backup.is_some() {
+        choices.push(format!(
+            "\"bramble restore --volume {name} --replace\" continues from the last backup"
+        ));
+    }
+    choices.push(mismatch.acceptance(name, board));
+
+    let node = if mismatch == Mismatch::Absent {
+        ""
+    } else {
+        copy.node.as_str()
+    };
+    let condition = Condition::new(ConditionKind::WrongData, message);
+    Some(
+        condition
+            .advise(choices.join("; "))
+            .offer(RemedyAction::AcceptData, node),
+    )
 }
 
 fn twins(cluster: &ClusterView, volume: &LocalVolume) -> Option<Condition> {

@@ -30,6 +30,12 @@ pub(super) fn assignments(changes: &AssignmentChanges, number: u64) -> impl Iter
             number: at,
             whole: at == 1 && last,
             complete: number == 0 && last,
+            expected_marks: changes
+                .marks
+                .as_ref()
+                .filter(|_| first)
+                .map(rpc::encode)
+                .unwrap_or_default(),
             tasks,
             // What ends makes room for what begins, and files are read until then.
             gone: names(first, changes.gone.iter().map(ToString::to_string).collect()),

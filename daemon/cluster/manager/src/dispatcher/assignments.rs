@@ -5,8 +5,8 @@
 use super::file_contents;
 use super::network_state::drain_timeout;
 use super::sleep::{Permits, with_policy};
-use model::{FileKey, NodeId, SleepPolicy, Task, TaskId, TaskState};
-use state::View;
+use model::{ExpectedMarks, FileKey, LocalVolume, NodeId, SleepPolicy, Task, TaskId, TaskState};
+use state::{Kind as _, Table, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -25,6 +25,8 @@ pub(super) struct SentAssignments {
     files: BTreeMap<FileKey, u64>,
     /// Tasks that are to end, which their node does not know yet, and since when.
     held: BTreeMap<TaskId, Instant>,
+    /// The marks of its volumes, and the table that they were taken from.
+    marks: (ExpectedMarks, Option<Table<LocalVolume>>),
     /// False before the first message of the session, which must name all tasks.
     begun: bool,
 }
@@ -41,6 +43,7 @@ pub(super) struct Connections<'a> {
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct AssignmentChanges {
     pub files: Vec<FileKey>,
+    pub marks: Option<ExpectedMarks>,
     pub tasks: Vec<Arc<Task>>,
     pub gone: Vec<TaskId>,
     pub files_gone: Vec<FileKey>,
@@ -50,7 +53,11 @@ pub(super) struct AssignmentChanges {
 
 impl AssignmentChanges {
     pub fn is_empty(&self) -> bool {
-        self.files.is_empty() && self.tasks.is_empty() && self.gone.is_empty() && self.files_gone.is_empty()
+        self.marks.is_none()
+            && self.files.is_empty()
+            && self.tasks.is_empty()
+            && self.gone.is_empty()
+            && self.files_gone.is_empty()
     }
 }
 
@@ -61,7 +68,10 @@ pub(super) fn changes(
     sent: &mut SentAssignments,
     connections: &Connections<'_>,
 ) -> AssignmentChanges {
-    let mut changes = AssignmentChanges::default();
+    let mut changes = AssignmentChanges {
+        marks: sent.other_marks(view, node),
+        ..AssignmentChanges::default()
+    };
     let mut held = BTreeMap::new();
     let mut read = BTreeSet::new();
     let mut permits = Permits::new(view);
@@ -129,6 +139,24 @@ impl SentAssignments {
             tasks: known,
             ..Self::default()
         }
+    }
+
+    /// The marks of a node's volumes, if they differ from those that the node got last. Notes them as sent.
+    fn other_marks(&mut self, view: &View, node: &NodeId) -> Option<ExpectedMarks> {
+        let ((sent, source), table) = (&mut self.marks, LocalVolume::table(view));
+        if source
+            .replace(table.clone())
+            .is_some_and(|source| source.ptr_eq(table))
+        {
+            return None;
+        }
+
+        let marks = view.local_volumes().filter_map(|volume| {
+            let mark = volume.copy_on(node)?.mark.clone()?;
+            Some((volume.name.clone(), mark))
+        });
+        let marks: ExpectedMarks = marks.collect();
+        (std::mem::replace(sent, marks.clone()) != marks).then_some(marks)
     }
 
     /// True if a task's edition or addresses differ from those that its node got last. Notes them as sent.

@@ -10,7 +10,7 @@
 use super::common::Common;
 use super::network_map::Topology;
 use crate::ManagerContext;
-use model::{Config, ImageName, Node, NodeId, ReplicatedVolume, Secret, Service, Task};
+use model::{Config, ImageName, LocalVolume, Node, NodeId, ReplicatedVolume, Secret, Service, Task};
 use parking_lot::Mutex;
 use state::{Kind, View, changed};
 use std::collections::{BTreeSet, HashMap};
@@ -217,6 +217,8 @@ fn with_other_orders(old: &View, new: &View) -> Concerned {
             .flat_map(|volume| &volume.copies)
             .map(|copy| &copy.node),
     );
+    let marked = both::<LocalVolume>(old, new).flat_map(|volume| &volume.copies);
+    nodes.extend(marked.filter(|copy| copy.mark.is_some()).map(|copy| &copy.node));
     nodes.extend(tasks.iter().filter_map(|task| task.node_id.as_ref()));
     Concerned::Nodes(nodes.into_iter().cloned().collect())
 }

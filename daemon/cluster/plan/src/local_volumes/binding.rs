@@ -4,7 +4,7 @@ use super::users::{Sharing, copy_of_single, is_single, sharing};
 use crate::constraint_enforcer::can_hold;
 use crate::draft::Draft;
 use crate::volumes::is_placed;
-use model::{Contents, LocalCopy, LocalVolume, NodeId, Service, Task, VolumeUser};
+use model::{Contents, LocalCopy, LocalVolume, Mismatch, NodeId, Service, Task, VolumeUser};
 use spec::DataMount;
 use std::sync::Arc;
 
@@ -18,6 +18,7 @@ pub(crate) struct Anchor {
     pub(crate) contents: Contents,
     /// True if the board lacks the files.
     pub(crate) is_unavailable: bool,
+    pub(crate) mismatch: Option<Mismatch>,
     /// The data disk that has the files, if the board lacks that disk.
     pub(crate) missing_disk: Option<String>,
 }
@@ -41,7 +42,11 @@ impl Anchor {
             board: copy.board.clone(),
             contents: copy.contents,
             is_unavailable: copy.is_unavailable(),
-            missing_disk: copy.data_disk.clone().filter(|_| copy.is_unavailable()),
+            mismatch: copy.mismatch,
+            missing_disk: copy
+                .data_disk
+                .clone()
+                .filter(|_| copy.is_unavailable() && copy.mismatch.is_none()),
         }
     }
 }

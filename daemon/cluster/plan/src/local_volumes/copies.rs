@@ -1,10 +1,11 @@
 //! The copies of a local volume, by what their boards report.
 
-use super::{data_disks, users};
+use super::{data_disks, marks, users};
 use crate::draft::Draft;
 use jiff::SignedDuration;
 use model::{
-    Contents, InventoryEntry, LocalCopy, LocalVolume, Node, NodeId, NodeState, Task, VolumeInventory,
+    Contents, InventoryEntry, LocalCopy, LocalVolume, Mismatch, Node, NodeId, NodeState, Task,
+    VolumeInventory,
 };
 use spec::DataMount;
 use std::collections::BTreeSet;
@@ -79,6 +80,7 @@ fn observe_copy(draft: &Draft<'_>, volume: &mut LocalVolume, node: &Node, is_wri
     let disk = inventory.map(|inventory| inventory.disk.clone());
     let disk = disk.filter(|disk| !disk.is_empty());
     let (is_new, board) = (volume.copy_on(&node.id).is_none(), draft.node_name(&node.id));
+    let name = volume.name.clone();
     let copy = volume.copy_entry(&node.id, &board);
     copy.board = board;
     let data_disk = match sighting {
@@ -94,6 +96,18 @@ fn observe_copy(draft: &Draft<'_>, volume: &mut LocalVolume, node: &Node, is_wri
             Some(entry.contents)
         }
     };
+
+    let had_mismatch = copy.mismatch.is_some();
+    if let Some(inventory) = inventory {
+        marks::compare(draft, &name, copy, inventory);
+    }
+    // The owner has to decide about a volume that is there, even if it is empty. The same holds for a volume
+    // that has come back.
+    let seen = match seen {
+        Some(Contents::Empty) if had_mismatch || copy.mismatch.is_some() => Some(Contents::Files),
+        seen => seen,
+    };
+
     if let Some(contents) = seen.filter(|contents| *contents != Contents::Empty) {
         (copy.contents, copy.arrived_at) = (contents, None);
         copy.disk = disk.or(copy.disk.take());
@@ -108,13 +122,20 @@ fn observe_copy(draft: &Draft<'_>, volume: &mut LocalVolume, node: &Node, is_wri
     }
     copy.arrived_at = None;
     let was_offline = std::mem::take(&mut copy.is_offline);
+    let has_other_card = copy.disk.is_some() && disk.is_some() && copy.disk != disk;
+    let is_absent = copy.mismatch == Some(Mismatch::Absent);
     let is_lost = match &copy.data_disk {
         Some(_) if copy.data_disk == data_disk => false,
         // Nobody can remove a volume while its disk is missing.
         Some(name) if was_offline || !inventory.is_some_and(|all| all.data_disks.contains(name)) => true,
-        _ => copy.contents == Contents::Missing || copy.disk.is_some() && disk.is_some() && copy.disk != disk,
+        _ => copy.contents == Contents::Missing || has_other_card,
     };
-    if copy.has_data() && is_lost {
+    if copy.has_data() && (is_lost || is_absent) {
+        // Another card or a missing disk is the better explanation.
+        let has_disk = |name| inventory.is_some_and(|all| all.data_disks.contains(name));
+        if !copy.data_disk.as_ref().map_or(!has_other_card, has_disk) {
+            copy.mismatch = None;
+        }
         copy.contents = Contents::Missing;
         return;
     }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  a task that can write is placed ──→ files ──(its tasks have ended, the board reports no files)──→ empty, or no copy
-//!                                        └─(the board reports no files, from another card)──→ missing
+//!                                        └─(the board has lost the volume, or has another card)──→ missing
 //! ```
 //! A copy counts as written from the placement on, because a board can lose power before it reports the first write. Only a report from the board
 //! itself ends that.
@@ -10,6 +10,7 @@
 mod binding;
 mod copies;
 mod data_disks;
+mod marks;
 mod users;
 mod waiting;
 
@@ -50,6 +51,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
             for (task, mount) in &evidence.uses {
                 record(draft, volume, task, mount);
             }
+            marks::forget_unneeded(volume);
             if volume.is_folder() {
                 choose_saved_copy(volume, &evidence.uses);
             }

@@ -18,17 +18,25 @@ pub(crate) enum Sharing {
     Unbound,
 }
 
-pub(crate) fn sharing(draft: &Draft<'_>, service: &Service, mount: &DataMount) -> Sharing {
+fn has_affinity(draft: &Draft<'_>, service: &Service) -> bool {
     let of_cluster = || {
         draft
             .cluster()
             .is_none_or(|cluster| model::settings::VOLUME_AFFINITY.get(&cluster.spec) != Some(false))
     };
-    let has_affinity = draft
+    draft
         .label_options(&service.id)
         .volume_affinity
-        .unwrap_or_else(of_cluster);
-    if !has_affinity || service.standalone.is_some() || service.spec.is_global() {
+        .unwrap_or_else(of_cluster)
+}
+
+/// True of a service whose tasks take whatever volume their board has under a fixed name.
+pub(super) fn is_per_board(draft: &Draft<'_>, service: &Service) -> bool {
+    service.standalone.is_none() && !(has_affinity(draft, service) && is_one_at_a_time(service))
+}
+
+pub(crate) fn sharing(draft: &Draft<'_>, service: &Service, mount: &DataMount) -> Sharing {
+    if !has_affinity(draft, service) || service.standalone.is_some() || service.spec.is_global() {
         return Sharing::Unbound;
     }
     match is_one_at_a_time(service) || mount.is_of_slot {

@@ -5,7 +5,9 @@ use crate::constraint_enforcer::can_hold;
 use crate::draft::Draft;
 use crate::operations::automatic::{self, Obstacle};
 use crate::{Reports, board_constraints, scheduler};
-use model::{Contents, Node, NodeState, Notice, Service, Task, TaskState, Timestamp, UPDATING, notice};
+use model::{
+    Contents, Mismatch, Node, NodeState, Notice, Service, Task, TaskState, Timestamp, UPDATING, notice,
+};
 use rand::Rng;
 use state::View;
 use std::fmt;
@@ -89,8 +91,13 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
     if node.is_some_and(|node| node.spec.labels.contains_key(UPDATING)) {
         return (title.and(format!(" is on {board}, which is being updated")), None);
     }
-    let (message, first) = match (node, anchor.contents, &anchor.missing_disk) {
-        (_, _, Some(disk)) => (
+    let mismatch = anchor.mismatch.filter(|_| node.is_some());
+    let (message, first) = match (node, anchor.contents, &anchor.missing_disk, mismatch) {
+        (.., Some(mismatch)) => (
+            title.and(format!(" {}", mismatch.predicate(board))),
+            String::new(),
+        ),
+        (_, _, Some(disk), _) => (
             title.and(format!(" is on {disk}, which {board} no longer has")),
             "Plug the disk into any board (bramble disk ls). If it is lost: ".to_owned(),
         ),
@@ -98,7 +105,7 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
             title.and(format!(" was on {board}, which was removed from the cluster")),
             String::new(),
         ),
-        (_, Contents::Missing, _) => (
+        (_, Contents::Missing, ..) => (
             title.and(format!(" was on {board}, which now has another card")),
             String::new(),
         ),
@@ -117,7 +124,10 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
         scheduler::board_to_continue(draft, service.app(), |node| may_run(service, node))
     });
     let stack = service.and_then(|service| service.spec.stack());
-    let other = other.map_or_else(|| "BOARD".to_owned(), |node| draft.node_name(node));
+    let other = match mismatch {
+        Some(_) => board.clone(),
+        None => other.map_or_else(|| "BOARD".to_owned(), |node| draft.node_name(node)),
+    };
     let with_files = match anchor.volume.is_folder() {
         true => format!("\"bramble volume use {name} {other}\" continues with the same folder on {other}"),
         false if stack.is_some() => format!(
@@ -128,9 +138,8 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
             format!("\"bramble restore --volume {name} --board {other}\" continues from the last backup")
         }
     };
-    let advice =
-        format!("{first}{with_files}, \"bramble volume start-empty {name}\" continues without the files");
-    (message, Some(advice))
+    let without_backup = mismatch.unwrap_or(Mismatch::Absent).acceptance(name, board);
+    (message, Some(format!("{first}{with_files}, {without_backup}")))
 }
 
 fn split(one: &Anchor, other: &Anchor) -> Words {

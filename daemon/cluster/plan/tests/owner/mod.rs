@@ -12,6 +12,7 @@ pub mod home;
 mod jobs;
 mod memory;
 mod room;
+mod wrong_data;
 
 use crate::saved_folders::with_folder;
 use crate::simulated::{disks, effort, node_id, spec};
@@ -32,7 +33,7 @@ const STEPS_PER_SEED: usize = 10;
 
 type Step = fn(&mut Home, &mut StdRng);
 
-const STEPS: [(&str, Step); 20] = [
+const STEPS: [(&str, Step); 22] = [
     ("edit, and roll back", edit),
     ("rename a volume", rename),
     ("update", update),
@@ -44,6 +45,8 @@ const STEPS: [(&str, Step); 20] = [
     ("remove, and install again", reinstall),
     ("lose a board", lose_board),
     ("lose a card", lose_card),
+    ("lose a volume", wrong_data::lose_volume),
+    ("go back in time", wrong_data::go_back_in_time),
     ("protect", protect),
     ("reject a release", reject_release),
     ("lose both copies", lose_copies),
@@ -282,6 +285,8 @@ fn lose_card(home: &mut Home, _: &mut StdRng) {
     home.pass(5);
     let disks = &mut home.simulated.disks;
     disks.rows.retain(|(node, _), _| *node != node_id(board));
+    disks.marks.retain(|(node, _), _| *node != node_id(board));
+    disks.retired.remove(&node_id(board));
     *disks.cards.entry(node_id(board)).or_default() += 1;
     let tasks: Vec<_> = home
         .simulated

@@ -18,6 +18,11 @@ type Place = (NodeId, String);
 pub struct Disks {
     /// The rows of each volume on each board.
     pub rows: BTreeMap<Place, u64>,
+    /// The marks beside those rows.
+    pub marks: BTreeMap<Place, DataMark>,
+    /// The IDs of the marks whose rows each board has removed or replaced on request.
+    pub retired: BTreeMap<NodeId, BTreeSet<String>>,
+    marks_made: u64,
     /// Volumes that no container may use, by the operation that holds them; true of those that have arrived.
     pub held: BTreeMap<Place, (OperationId, bool)>,
     /// The restored rows that wait beside their volumes, by the operation that has sealed them.
@@ -52,6 +57,41 @@ pub struct Disks {
     performed: BTreeMap<(Option<NodeId>, OperationId), u32>,
 }
 
+impl Disks {
+    fn retire(&mut self, place: &Place) {
+        let id = self.marks.remove(place).map(|mark| mark.id);
+        self.retired.entry(place.0.clone()).or_default().extend(id);
+    }
+
+    /// Retires the marks of removed volumes, and marks new volumes.
+    fn update_marks(&mut self) {
+        let mut removed: Vec<Place> = self.marks.keys().cloned().collect();
+        removed.retain(|place| !self.rows.contains_key(place));
+        removed.iter().for_each(|place| self.retire(place));
+
+        for place in self.rows.keys() {
+            self.marks.entry(place.clone()).or_insert_with(|| {
+                self.marks_made += 1;
+                DataMark {
+                    id: self.marks_made.to_string(),
+                    generation: 0,
+                }
+            });
+        }
+    }
+}
+
+/// True if a board's check at the mount fails.
+pub fn is_unexpected(simulated: &SimulatedCluster, place: &Place) -> bool {
+    let copy = simulated
+        .view
+        .local_volume(&place.1)
+        .and_then(|volume| volume.copy_on(&place.0));
+    let retired = simulated.disks.retired.get(&place.0).cloned().unwrap_or_default();
+    let expected = copy.and_then(|copy| copy.mark.as_ref());
+    expected.is_some_and(|mark| mark.compare(simulated.disks.marks.get(place), &retired).is_some())
+}
+
 fn local_mounts(simulated: &SimulatedCluster, task: &Task) -> Vec<spec::DataMount> {
     let is_local = |name: &str| simulated.view.volumes().all(|volume| volume.spec.name != name);
     let mounts = spec::data_mounts(task);
@@ -60,13 +100,17 @@ fn local_mounts(simulated: &SimulatedCluster, task: &Task) -> Vec<spec::DataMoun
         .collect()
 }
 
-/// True if a task has to wait for a volume that an operation holds, or whose disk is missing.
+/// True if a task has to wait for a volume that an operation holds, whose disk is missing, or that lacks
+/// the expected data.
 pub fn is_held(simulated: &SimulatedCluster, task: &Task) -> bool {
     let node = task.node_id.clone().unwrap_or_default();
     let lacks_disk = simulated.disks.data_disk.get(&node) == Some(&false);
     spec::data_mounts(task).any(|mount| {
         let (disks, place) = (&simulated.disks, (node.clone(), mount.name));
-        lacks_disk && place.1 == "db" || disks.held.contains_key(&place) || disks.sealed.contains_key(&place)
+        lacks_disk && place.1 == "db"
+            || disks.held.contains_key(&place)
+            || disks.sealed.contains_key(&place)
+            || is_unexpected(simulated, &place)
     })
 }
 
@@ -261,6 +305,7 @@ fn settle(disks: &mut Disks, id: &OperationId, node: &NodeId, committed: bool) -
             .acknowledged
             .entry(place.1.clone())
             .and_modify(|count| *count = rows);
+        disks.retire(&place);
         disks.rows.insert(place, rows);
         disks.swapped.push(restore);
     }
@@ -290,26 +335,31 @@ fn act_as_leader(simulated: &mut SimulatedCluster, id: &OperationId, action: &Ac
 }
 
 fn report(simulated: &mut SimulatedCluster) {
+    simulated.disks.update_marks();
     for node in simulated.view.nodes().cloned().collect::<Vec<_>>() {
         if !simulated.is_up(&node.id) {
             continue;
         }
         let own = simulated.disks.rows.iter().filter(|((on, _), _)| *on == node.id);
-        let volumes = own.map(|((_, name), rows)| {
+        let volumes = own.map(|(place, rows)| {
+            let disks = &simulated.disks;
+            let is_undecided = disks.held.contains_key(place) || disks.sealed.contains_key(place);
             let entry = InventoryEntry {
                 contents: if *rows > 0 {
                     Contents::Files
                 } else {
                     Contents::Empty
                 },
+                mark: disks.marks.get(place).filter(|_| !is_undecided).cloned(),
                 ..InventoryEntry::default()
             };
-            (name.clone(), entry)
+            (place.1.clone(), entry)
         });
         let mut inventory = VolumeInventory {
             disk: format!("{} {:?}", node.id, simulated.disks.cards.get(&node.id)),
             is_complete: true,
             volumes: volumes.collect(),
+            retired_marks: Some(simulated.disks.retired.get(&node.id).cloned().unwrap_or_default()),
             data_disks: BTreeSet::new(),
             disks_folder: Some(format!("/{}/disks", node.description.hostname)),
         };
@@ -320,6 +370,7 @@ fn report(simulated: &mut SimulatedCluster) {
         if let Some(&is_plugged) = simulated.disks.data_disk.get(&node.id) {
             let entry = inventory.volumes.entry("db".to_owned()).or_default();
             entry.data_disk = Some(DATA_DISK.to_owned());
+            entry.mark.take_if(|_| !is_plugged);
             inventory
                 .data_disks
                 .extend(is_plugged.then(|| DATA_DISK.to_owned()));

@@ -63,9 +63,9 @@ impl Container {
         }
     }
 
-    pub(super) async fn wait_while_restored(&self) {
+    pub(super) async fn wait_for_valid_data(&self) {
         if let Some(container) = self.spec() {
-            Box::pin(self.engine.volumes.wait_while_restored(container)).await;
+            Box::pin(self.engine.volumes.wait_before_start(container)).await;
         }
     }
 
@@ -145,7 +145,7 @@ impl Controller for Container {
             return Ok(());
         }
         self.wake_app().await;
-        self.wait_while_restored().await;
+        self.wait_for_valid_data().await;
         self.run().await?;
         self.wait_healthy().await
     }

@@ -155,7 +155,7 @@ impl Container {
                 volumes.wait_until_mounted(name).await?;
             }
         }
-        self.wait_while_restored().await;
+        self.wait_for_valid_data().await;
         Ok(())
     }
 

@@ -175,6 +175,8 @@ kinds! {
     VolumeFull = "volume-full", Warning;
     /// The volume can't go to another board.
     MoveBlocked = "move-blocked", Warning;
+    /// The volume is gone from its board, has gone back in time, or has unknown files.
+    WrongData = "wrong-data", Warning;
     /// Other boards have volumes of the same name, with other files.
     VolumeTwins = "volume-twins", Warning;
     /// A board has files that the volume had before it went on elsewhere.
@@ -197,7 +199,7 @@ kinds! {
     BackupSharesDisk = "backup-shares-disk", Warning;
     /// The place of backups has those of another cluster, and the schedule waits for a user's decision.
     BackupOfOtherCluster = "backup-of-other-cluster", Warning;
-    /// A restore has passed over newer backups of the volume, which are kept until the owner decides.
+    /// The volume continues with older files than its backups have, which are kept until the owner decides.
     BackupPassedOver = "backup-passed-over", Warning;
     /// An app did not become healthy on its last backup.
     RehearsalFailed = "rehearsal-failed", Warning;

@@ -52,6 +52,8 @@ pub enum RemedyAction {
     ProtectApp,
     /// Chooses among the volume's copies.
     ChooseCopy,
+    /// Continues with the volume's files on the node that the target names, or without files if there is no target.
+    AcceptData,
     /// Gives the replicated volume a larger size.
     EnlargeVolume,
     /// Chooses a place for backups.

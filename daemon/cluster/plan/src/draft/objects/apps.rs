@@ -23,6 +23,11 @@ impl<'a> Draft<'a> {
         })
     }
 
+    /// The services and standalone containers that mount a volume, as they were before this plan.
+    pub fn stored_users_of_volume(&self, name: &str) -> impl Iterator<Item = &'a Service> + use<'a> {
+        self.view.users_of_volume(name)
+    }
+
     /// The services and standalone containers of an app.
     pub fn members_of(&self, app: &str) -> Vec<Arc<Service>> {
         let all = self.cache.services.values();

@@ -111,6 +111,18 @@ fn why_unsaved(draft: &Draft<'_>, name: &str) -> (String, bool) {
             format!("{name} was not saved: its disk is missing (bramble disk ls)"),
             true,
         ),
+        Some(node)
+            if copies
+                .clone()
+                .any(|copy| copy.node == node && copy.mismatch.is_some()) =>
+        {
+            (
+                format!(
+                    "{name} was not saved: its board lacks the expected data (bramble status). Its last backup is kept"
+                ),
+                false,
+            )
+        }
         Some(node) if draft.node(&node).is_none() || has(Contents::Missing) => (
             format!("{name} was not saved: its files are lost. Its last backup is kept"),
             false,

@@ -72,6 +72,8 @@ pub fn prepare_recovery(
     let mut changes = Transaction::new();
     split_manager(saved.node(&input.me)?, &old_manager, input, now, &mut changes);
     for mut volume in volumes {
+        // The boards may have replaced their data many times since this store was saved.
+        volume.copies.iter_mut().for_each(model::LocalCopy::forget_mark);
         if !(input.is_same_card && volume.is_folder()) {
             move_copies(&mut volume, &old_id);
         }

@@ -218,6 +218,13 @@ impl Home {
     }
 
     fn save(&mut self, node: &NodeId, name: &str, step: usize) -> Option<String> {
+        let place = (node.clone(), name.to_owned());
+        if crate::simulated::disks::is_unexpected(&self.simulated, &place) {
+            return None;
+        }
+        let mark = self.simulated.disks.marks.entry(place);
+        mark.and_modify(|mark| mark.generation += 1);
+
         let (view, disks) = (&self.simulated.view, &self.simulated.disks);
         let is_open = view
             .volumes()
