@@ -228,6 +228,8 @@ pub enum OperationSpec {
     Import(Import),
     /// Restores a file or folder within its volume.
     PutBack(PutBack),
+    /// Replaces a volume's rotten files by their good versions.
+    RepairFiles(RepairFiles),
     /// Moves several apps, one after another.
     Balance(crate::Balance),
 }
@@ -244,6 +246,7 @@ impl OperationSpec {
             Self::RestoreApp(spec) => &spec.volumes,
             Self::RemoveApp(spec) => &spec.volumes,
             Self::Import(spec) => std::slice::from_ref(&spec.volume),
+            Self::RepairFiles(spec) => std::slice::from_ref(&spec.volume),
             Self::PutBack(spec) => std::slice::from_ref(&spec.volume),
             Self::Backup(_)
             | Self::CheckBackups
@@ -267,6 +270,7 @@ impl OperationSpec {
             | Self::RestoreLost(RestoreLost { place, .. })
             | Self::RestoreCluster(RestoreCluster { place, .. })
             | Self::PutBack(PutBack { place, .. })
+            | Self::RepairFiles(RepairFiles { place, .. })
             | Self::Rehearse(Rehearse { place, .. }) => *place,
             _ => BackupPlace::First,
         }

@@ -116,6 +116,7 @@ pub use backups::app_update::*;
 pub use backups::backup_key;
 pub use backups::backup_place::BackupPlace;
 pub use backups::keep::Keep;
+pub use backups::rotten::{RottenFile, RottenFiles};
 
 pub use backups::snapshot::*;
 

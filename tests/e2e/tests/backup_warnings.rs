@@ -1,4 +1,4 @@
-//! Warnings of backups, on a board with a clock of its own: an emptied volume, and backups that grow old.
+//! Warnings of backups, on a board with a clock of its own: an emptied volume, a rotten file, and backups that grow old.
 
 use crate::data_disks::{command, condition};
 use anyhow::{Context as _, Result, ensure};
@@ -49,6 +49,9 @@ fn an_emptied_volume_and_an_old_backup_are_warnings() -> Result<()> {
         contains(&command(board, "backup dismiss photos").fails()?, "no loss")
     })?;
     lab.part("the page", || page_marks_and_dismisses(lab, board))?;
+    lab.part("a rotten file", || {
+        rotten_file_is_repaired_or_dismissed(lab, board)
+    })?;
     lab.part("a repository that comes back", || {
         let init = format!(
             "backup init --second {}",
@@ -59,6 +62,39 @@ fn an_emptied_volume_and_an_old_backup_are_warnings() -> Result<()> {
         }
         contains(&command(board, &init).ok()?, "all backups are kept")
     })
+}
+
+fn rotten_file_is_repaired_or_dismissed(lab: &Lab, board: &Board) -> Result<()> {
+    let inside = |line: &str| script(board, &format!("docker exec album sh -c '{line}'"));
+    let write_and_save = |content: &str| {
+        inside(&format!(
+            "echo {content} >/index/list; touch -t 202001010000 /index/list"
+        ))?;
+        command(board, "backup album").ok()
+    };
+    write_and_save("good")?;
+
+    inside("chown 7 /index/list")?;
+    contains(&write_and_save("evil")?, "index has rotten files: /list")?;
+    condition(lab, board, "files-rotten", true)?;
+    contains(&command(board, "backup ls").ok()?, "bramble backup repair index")?;
+    contains(&command(board, "backup repair index").ok()?, "/list is repaired")?;
+    contains(&inside("cat /index/list; stat -c %u /index/list")?, "good\n7")?;
+    command(board, "backup album").ok()?;
+    condition(lab, board, "files-rotten", false)?;
+
+    write_and_save("ugly")?;
+    let browser = &mut page::open(lab, board)?;
+    page::go(browser, "/backups")?;
+    browser.click("main [value=repair]")?;
+    condition(lab, board, "files-rotten", false)?;
+    contains(&inside("cat /index/list")?, "good")?;
+    command(board, "backup album").ok()?;
+
+    write_and_save("tags")?;
+    contains(&command(board, "backup dismiss --rotten index").ok()?, "expires")?;
+    write_and_save("more")?;
+    contains(&command(board, "backup repair index").fails()?, "no rotten file")
 }
 
 fn page_marks_and_dismisses(lab: &Lab, board: &Board) -> Result<()> {

@@ -71,6 +71,7 @@ pub async fn begin(api_client: &ApiClient, volume: &Place, wanted: Wanted<'_>) -
         from,
         to,
         replace,
+        is_repair: false,
     }))
 }
 

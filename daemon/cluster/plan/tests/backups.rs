@@ -661,3 +661,68 @@ fn the_backup_before_a_loss_is_held_and_offered() {
     assert_eq!(home.status().shrunk_volumes, ["photos"]);
     assert!(home.is_told("it has lost 200 files") && home.is_told("--as photos-before"));
 }
+
+/// Makes a backup in which boards 2 and 3 find these rotten files in `db`. Returns the last board's share.
+fn find_rotten(simulated: &mut SimulatedCluster, paths: &[&str]) -> Save {
+    let file = |path: &&str| RottenFile {
+        path: (*path).to_owned(),
+        ..RottenFile::default()
+    };
+    let files = RottenFiles {
+        named: paths.iter().map(file).collect(),
+        has_more: false,
+    };
+    let share = std::cell::RefCell::new(Save::default());
+
+    start(simulated, OperationSpec::Backup(Backup::default())).unwrap();
+    perform(simulated, |step| {
+        let mut output = saves(step)?;
+        "usb".clone_into(&mut output.repository);
+        for saved in &output.volumes {
+            let good = AppSnapshot {
+                volume: saved.name.clone(),
+                node: saved.node.clone(),
+                snapshot: saved.snapshot.clone().unwrap(),
+                ..AppSnapshot::default()
+            };
+            output.rotten.push((good, files.clone()));
+        }
+        if let Action::Backup(BackupStep::Save(own)) = &step.action {
+            share.replace(own.clone());
+        }
+        Ok(output)
+    });
+    share.take()
+}
+
+#[test]
+fn rotten_files_hold_their_backup_until_each_is_repaired() {
+    let simulated = &mut cluster(&[]);
+    let repair = || OperationSpec::RepairFiles(RepairFiles::of("db"));
+    let held = |simulated: &SimulatedCluster| {
+        let all = simulated.view.held_snapshots().into_iter();
+        Vec::from_iter(all.map(|(_, one)| (one.backup.node, one.rotten.unwrap().named.len())))
+    };
+    assert!(start(simulated, repair()).unwrap_err().contains("no rotten file"));
+
+    assert!(!find_rotten(simulated, &["/a", "/b", "/c"]).reading.read_back);
+    assert_eq!(held(simulated), [(node_id(2), 3)]);
+    assert!(has_condition(simulated, ConditionKind::FilesRotten));
+    assert!(!has_condition(simulated, ConditionKind::BackupPassedOver));
+
+    let id = start(simulated, repair()).unwrap();
+    let steps = perform(simulated, |step| match &step.action {
+        Action::Backup(BackupStep::PutBack(file)) if file.is_repair && file.to != "/a" => {
+            Ok(BackupOutput::default())
+        }
+        _ => Err("the file is open".to_owned()),
+    });
+    let ended = simulated.view.operations().find(|one| one.id == id).unwrap();
+    assert_eq!((steps.len(), ended.status.state), (3, OperationState::Failed));
+    assert_eq!(held(simulated), [(node_id(2), 1)]);
+
+    start(simulated, repair()).unwrap();
+    perform(simulated, |_| Ok(BackupOutput::default()));
+    assert_eq!(held(simulated), []);
+    assert!(!has_condition(simulated, ConditionKind::FilesRotten));
+}

@@ -103,6 +103,9 @@ fn format_of_operation(operation: &Operation) -> Format {
         _ => {}
     }
 
+    if let OperationSpec::RepairFiles(_) = operation.spec {
+        return Format::Facts;
+    }
     if matches!(
         operation.spec,
         OperationSpec::RemoveApp(_) | OperationSpec::PutBack(_) | OperationSpec::Balance(_)

@@ -3,7 +3,7 @@
 use backup::{Checked, Forgotten, Saved, Staged};
 use futures::StreamExt as _;
 use management::{BackupStep, Progress, SavedVolume, StagingPass, StepOutput};
-use model::{MountPoint, NodeId, Notice, notice, size_in_words};
+use model::{AppSnapshot, MountPoint, NodeId, Notice, RottenFiles, notice, size_in_words};
 use serde::Deserialize;
 use serde_json::Value;
 use server::Error;
@@ -115,6 +115,16 @@ impl<'a> Answer<'a> {
                 saved.files
             ));
             backup.repository = saved.repository;
+        }
+        if let Some(rot) = saved.rot {
+            let good = AppSnapshot {
+                volume: id.to_owned(),
+                node: self.node.clone(),
+                snapshot: rot.snapshot,
+                time: rot.time,
+                source: None,
+            };
+            add_rotten(&mut backup.rotten, good, rot.files);
         }
         backup.failures.extend(
             saved
@@ -256,6 +266,17 @@ impl<'a> Answer<'a> {
         }
         Ok(self.output)
     }
+}
+
+/// The volumes of a step share one limit of names, as a board sends its output as one line.
+fn add_rotten(all: &mut Vec<(AppSnapshot, RottenFiles)>, good: AppSnapshot, found: RottenFiles) {
+    let others = Vec::from_iter(all.iter().flat_map(|(_, files)| files.named.clone()));
+    let mut kept = RottenFiles {
+        named: Vec::new(),
+        has_more: found.has_more,
+    };
+    found.named.into_iter().for_each(|file| kept.add(file, &others));
+    all.push((good, kept));
 }
 
 /// Says where the files of a restored volume came from.

@@ -71,6 +71,7 @@ impl SavingCluster {
             host: self.node.config.hostname.clone(),
             is_twin: false,
             tags: self.tags,
+            ..Saving::default()
         }));
         let (node, folder) = (self.node, self.folder.clone());
         let copied = run_blocking(move || {

@@ -158,6 +158,7 @@ impl LeaderSteps<'_> {
             let StepOutput { notes, backup, .. } = answer.finish()?;
             all.notes.extend(notes);
             all.backup.volumes.extend(backup.volumes);
+            all.backup.rotten.extend(backup.rotten);
             all.backup.failures.extend(backup.failures);
             all.backup.repository = backup.repository.max(all.backup.repository);
         }

@@ -54,6 +54,7 @@ impl Backups {
         };
         let fetching = |lines| fetch(&repository, restore, spec, lines);
         let done = match Box::pin(self.follow_fetch(context, &step, fetching)).await {
+            Ok(output) if spec.is_repair => repair(&files, source, spec, output).await,
             Ok(output) => move_in(&files, source, spec).await.map(|()| output),
             Err(error) => Err(error),
         };
@@ -129,6 +130,38 @@ async fn run<T: DeserializeOwned>(job: &Job, volume: &str, lines: &Lines) -> Res
     });
     process.kill().await;
     result
+}
+
+/// Replaces a rotten file, unless a program has written or removed the file since.
+async fn repair(
+    files: &VolumeFiles,
+    source: PathBuf,
+    spec: &PutBack,
+    mut output: StepOutput,
+) -> Result<StepOutput, Error> {
+    if !output.backup.failures.is_empty() {
+        return Err(Error::Invalid("its held backup is damaged too".to_owned()));
+    }
+
+    let (restored, path) = (source.clone(), spec.to.clone());
+    let preparing = files.with(move |tree| match tree.prepare_repair(&restored, &path)? {
+        // The program would go on writing to the replaced file, and lose those writes.
+        Some(inode) if backup::is_open_for_writing(inode) => Err(Error::Conflict(
+            "a program has the file open for writing: stop its app, and repeat the repair".to_owned(),
+        )),
+        inode => Ok(inode.is_some()),
+    });
+
+    if preparing.await? {
+        move_in(files, source, spec).await?;
+        output.notes.push(format!("{} is repaired", spec.to));
+    } else {
+        output.notes.push(format!(
+            "{} was changed or removed meanwhile, and is left as it is",
+            spec.to
+        ));
+    }
+    Ok(output)
 }
 
 /// Can't be cancelled: the renames take little time, and half of them would leave a mixture.

@@ -103,6 +103,7 @@ pub(super) fn for_share(common: BackupRequest, share: &Save) -> BackupRequest {
         apps: share.apps.clone(),
         done: share.done.clone(),
         scope: share.scope.clone(),
+        reading: share.reading.clone(),
         ..common
     }
 }

@@ -8,8 +8,8 @@ use super::scope::{self, Prepared};
 use super::{Backups, Repository};
 use crate::lines::Lines;
 use crate::volume_users::Users;
-use backup::Saving;
 use backup::job::Work;
+use backup::{RotSearch, Saving};
 use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
 use management::backup_checkpoint::SavedGroup;
@@ -133,6 +133,15 @@ impl SavingVolumes {
         Ok(())
     }
 
+    fn rot_search(&self, volume: &str) -> RotSearch {
+        let reading = &self.request.reading;
+        let accepted = reading.accepted.iter().filter(|one| one.volume == volume);
+        RotSearch {
+            read_back: reading.read_back,
+            accepted: accepted.map(|one| one.file.clone()).collect(),
+        }
+    }
+
     /// Returns the lines of the group's snapshots, unless a hook has failed or a snapshot is incomplete.
     async fn save(
         &self,
@@ -162,6 +171,7 @@ impl SavingVolumes {
                 .chain([&moment])
                 .cloned()
                 .collect(),
+            rot: self.rot_search(&member.name),
         });
         let job = self.repository.job(Work::SaveMoment(savings.collect()));
         let is_partial = group.iter().any(|member| member.is_partial);

@@ -118,6 +118,34 @@ fn restore_metadata(folder: &Folder, restored: &Metadata) -> io::Result<()> {
 }
 
 impl FileTree {
+    /// Gives the restored file `source` the owner and mode of the rotten file at a path, and returns that
+    /// file's inode. None if the path no longer has the version that was restored.
+    ///
+    /// # Errors
+    /// If either file can't be examined.
+    pub fn prepare_repair(&self, source: &Path, path: &str) -> Result<Option<u64>, Error> {
+        let present = self
+            .entry(path)
+            .and_then(|(_folder, target)| target.symlink_metadata());
+        let present = match present {
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+                return Ok(None);
+            }
+            found => found.map_err(failed(path))?,
+        };
+
+        let restored = source.symlink_metadata().map_err(failed(path))?;
+        let version = |file: &Metadata| (file.is_file(), file.len(), file.modified().ok());
+        if !restored.is_file() || version(&present) != version(&restored) {
+            return Ok(None);
+        }
+
+        // The owner comes first, as its change takes bits of the mode away.
+        std::os::unix::fs::lchown(source, Some(present.uid()), Some(present.gid())).map_err(failed(path))?;
+        fs::set_permissions(source, present.permissions()).map_err(failed(path))?;
+        Ok(Some(present.ino()))
+    }
+
     /// Moves the file, link or folder `source` to a path. With `replace`, its files replace those of the same names. Other files always stay.
     ///
     /// # Errors
@@ -209,6 +237,29 @@ mod tests {
             );
             assert!(self.at(path).join("empty").is_dir());
         }
+    }
+
+    #[test]
+    fn a_repair_is_only_for_the_restored_version_and_keeps_todays_mode() {
+        let site = Site::new();
+        for path in ["restored", "volume/rotten", "volume/edited"] {
+            site.write(path, "same size");
+        }
+        for path in ["restored", "volume/rotten"] {
+            File::open(site.at(path))
+                .unwrap()
+                .set_modified(UNIX_EPOCH)
+                .unwrap();
+        }
+        fs::set_permissions(site.at("volume/rotten"), fs::Permissions::from_mode(0o604)).unwrap();
+
+        let tree = FileTree::at(&site.at("volume")).unwrap();
+        let is_due = |path| tree.prepare_repair(&site.at("restored"), path).unwrap().is_some();
+        assert_eq!(
+            ["/edited", "/gone/file", "/rotten"].map(is_due),
+            [false, false, true]
+        );
+        assert_eq!(site.at("restored").metadata().unwrap().mode() & 0o777, 0o604);
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! Backups as operations, and the steps on their repository.
 
+use crate::places::AcceptedFile;
 use crate::{PutBack, Restore, Staging};
-use model::{BackupPlace, Hidden, MountPoint, NodeId, ServiceId, SnapshotTag};
+use model::{AppSnapshot, BackupPlace, Hidden, MountPoint, NodeId, RottenFiles, ServiceId, SnapshotTag};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::{BTreeMap, BTreeSet};
@@ -84,6 +85,26 @@ pub struct Save {
     /// The owner's choice of what is saved.
     #[serde(skip_serializing_if = "BackupScope::is_empty")]
     pub scope: BackupScope,
+    /// How the board reads the files.
+    #[serde(skip_serializing_if = "Reading::is_default")]
+    pub reading: Reading,
+}
+
+/// How a board reads the files of a backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Reading {
+    /// True if today's share of the unchanged files is compared with the last backup.
+    pub read_back: bool,
+    /// The files that never count as rotten.
+    pub accepted: Vec<AcceptedFile>,
+}
+
+impl Reading {
+    fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// What a board saves beside its volumes, and what it leaves out.
@@ -175,6 +196,9 @@ pub struct BackupOutput {
     /// Of pruning: true if the server refuses to delete.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_append_only: bool,
+    /// The rotten files that boards have found, each list with the snapshot that has their good versions.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rotten: Vec<(AppSnapshot, RottenFiles)>,
 }
 
 /// A board's attempt to save a volume.

@@ -113,4 +113,29 @@ pub struct PutBack {
     pub to: String,
     /// True if its files replace today's files of the same names. Other files stay in any case.
     pub replace: bool,
+    /// True for the repair of a rotten file, which keeps today's owner and mode. A file that was changed or
+    /// removed since the snapshot is left alone.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_repair: bool,
+}
+
+/// The repair of a volume's rotten files, from the snapshots that are held for them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct RepairFiles {
+    /// The volume.
+    pub volume: String,
+    /// The place from which the current file is fetched. The leader sets this field.
+    pub place: BackupPlace,
+}
+
+impl RepairFiles {
+    /// The request for a volume.
+    pub fn of(volume: &str) -> Self {
+        Self {
+            volume: volume.to_owned(),
+            ..Self::default()
+        }
+    }
 }

@@ -1,15 +1,16 @@
-//! Snapshots that are not pruned until the owner decides: those that a restore has passed over, and those from before a loss of files.
+//! Snapshots that are not pruned until the owner decides: those that a restore has passed over, those from before
+//! a loss of files, and those with the good versions of rotten files.
 
 use super::SavedSize;
 use model::settings::Value;
-use model::{AppSnapshot, Snapshot};
+use model::{AppSnapshot, RottenFiles, Snapshot};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::fmt;
 
 /// The snapshots that are held at one time.
 const MAX_HELD: usize = 128;
-/// The snapshots from before losses that one volume holds in one repository.
+/// The snapshots that one volume holds in one repository from before losses, and again for rotten files.
 const MAX_BEFORE_LOSSES: usize = 16;
 
 /// A snapshot that is held.
@@ -20,9 +21,23 @@ pub struct HeldSnapshot {
     pub backup: AppSnapshot,
     /// The ID of its repository, which may become the other place; empty if no board had reported that ID.
     pub repository: String,
-    /// What the volume had lost since this snapshot; none if a restore has passed the snapshot over.
+    /// What the volume had lost since this snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lost: Option<SavedSize>,
+    /// The files that have rotted since this snapshot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rotten: Option<RottenFiles>,
+}
+
+impl HeldSnapshot {
+    /// True if the snapshot is held because a restore has passed it over.
+    pub fn is_passed_over(&self) -> bool {
+        self.lost.is_none() && self.rotten.is_none()
+    }
+
+    fn has_same_reason(&self, other: &Self) -> bool {
+        self.lost.is_some() == other.lost.is_some() && self.rotten.is_some() == other.rotten.is_some()
+    }
 }
 
 /// All snapshots that are held, the oldest first.
@@ -35,23 +50,19 @@ impl HeldSnapshots {
         self.insert(snapshots.iter().map(|backup| HeldSnapshot {
             backup: backup.clone(),
             repository: repository.to_owned(),
-            lost: None,
+            ..HeldSnapshot::default()
         }));
     }
 
     /// Holds more snapshots. At the limit, the volume with the most snapshots loses the oldest that was passed over, or else its newest.
     pub fn insert(&mut self, snapshots: impl IntoIterator<Item = HeldSnapshot>) {
         for new in snapshots {
-            let of_kind = || {
-                self.0
-                    .iter()
-                    .filter(|held| held.lost.is_some() == new.lost.is_some())
-            };
+            let of_kind = || self.0.iter().filter(|held| held.has_same_reason(&new));
             let is_known = of_kind().any(|held| held.backup.snapshot == new.backup.snapshot);
             let siblings = of_kind()
                 .filter(|held| held.backup.volume == new.backup.volume && held.repository == new.repository)
                 .count();
-            if !is_known && (new.lost.is_none() || siblings < MAX_BEFORE_LOSSES) {
+            if !is_known && (new.is_passed_over() || siblings < MAX_BEFORE_LOSSES) {
                 self.0.push(new);
             }
         }
@@ -61,7 +72,7 @@ impl HeldSnapshots {
             let dropped = self.0.iter().enumerate().max_by_key(|(at, held)| {
                 (
                     count(&held.backup.volume),
-                    held.lost.is_none().then_some(Reverse(*at)),
+                    held.is_passed_over().then_some(Reverse(*at)),
                 )
             });
             let at = dropped.map_or(0, |(at, _)| at);
@@ -89,14 +100,14 @@ impl HeldSnapshots {
 
     /// Ends the hold of a passed-over snapshot that was restored, and of its volume's older ones. Only the owner dismisses a loss.
     pub fn release(&mut self, snapshot: &str) {
-        let is_meant = |held: &HeldSnapshot| held.lost.is_none() && held.backup.snapshot == snapshot;
+        let is_meant = |held: &HeldSnapshot| held.is_passed_over() && held.backup.snapshot == snapshot;
         let Some(at) = self.0.iter().position(is_meant) else {
             return;
         };
         let newer = self.0.split_off(at + 1);
         let volume = self.0[at].backup.volume.clone();
         self.0
-            .retain(|held| held.lost.is_some() || held.backup.volume != volume);
+            .retain(|held| !held.is_passed_over() || held.backup.volume != volume);
         self.0.extend(newer);
     }
 }
@@ -166,6 +177,7 @@ mod tests {
             backup: snapshot("a", second),
             repository: "usb".to_owned(),
             lost: Some(SavedSize::default()),
+            rotten: None,
         }));
         held.add(
             &Vec::from_iter((0..200).map(|second| snapshot("a", second))),
@@ -190,6 +202,7 @@ mod tests {
             backup,
             repository: String::new(),
             lost: Some(SavedSize::default()),
+            rotten: None,
         }]);
         for (name, second, is_named) in [
             ("/srv/my photos", 90, true),

@@ -3,7 +3,7 @@
 //! The API shows and accepts the status in this form. Releases up to 5eaef471 also store it so, and this release does
 //! until every manager can read a [`super::PlaceRecord`].
 
-use super::{HeldSnapshots, PlaceStatus, SizeBaselines};
+use super::{AcceptedFiles, HeldSnapshots, PlaceStatus, SizeBaselines};
 use model::Timestamp;
 use model::settings::{Labelled, Setting};
 
@@ -17,6 +17,7 @@ const UNREPAIRED: Setting<bool> = Setting::new("bramble.backup.unrepaired");
 const APPEND_ONLY: Setting<bool> = Setting::new("bramble.backup.append-only");
 const HELD: Setting<HeldSnapshots> = Setting::new("bramble.backup.held");
 const BASELINES: Setting<SizeBaselines> = Setting::new("bramble.backup.baselines");
+const ACCEPTED: Setting<AcceptedFiles> = Setting::new("bramble.backup.accepted");
 
 impl PlaceStatus {
     /// Reads the labels. An invalid value counts as absent.
@@ -32,6 +33,7 @@ impl PlaceStatus {
             is_append_only: APPEND_ONLY.get(labels).unwrap_or_default(),
             held: HELD.get(labels).unwrap_or_default(),
             baselines: BASELINES.get(labels).unwrap_or_default(),
+            accepted: ACCEPTED.get(labels).unwrap_or_default(),
         }
     }
 
@@ -48,6 +50,7 @@ impl PlaceStatus {
         APPEND_ONLY.set(labels, unless_default(&self.is_append_only));
         HELD.set(labels, unless_default(&self.held));
         BASELINES.set(labels, unless_default(&self.baselines));
+        ACCEPTED.set(labels, unless_default(&self.accepted));
     }
 
     /// Changes the status in the labels.

@@ -5,9 +5,11 @@
 
 mod held_snapshots;
 mod labels;
+mod rotten_files;
 mod size_baselines;
 
 pub use held_snapshots::{HeldSnapshot, HeldSnapshots};
+pub use rotten_files::{AcceptedFile, AcceptedFiles};
 pub use size_baselines::{SavedSize, SizeBaseline, SizeBaselines, SizedBackup};
 
 use model::{AppSnapshot, Meta, SecretId, Timestamp};
@@ -56,6 +58,8 @@ pub struct PlaceStatus {
     pub held: HeldSnapshots,
     /// Of the first place: the volumes' earlier sizes at both places.
     pub baselines: SizeBaselines,
+    /// Of the first place: the rotten files that the owner has dismissed.
+    pub accepted: AcceptedFiles,
 }
 
 /// The holds that an owner ends. A released snapshot expires as all others do.
@@ -68,6 +72,8 @@ pub enum HoldRelease {
     PassedOver(Vec<String>),
     /// The snapshots from before this volume's losses of files.
     Loss(String),
+    /// The snapshots with the good versions of this volume's rotten files. Backups then save those files as they are.
+    Rotten(String),
     /// The snapshots with these IDs, which were removed. They are no baselines any more either.
     Removed(Vec<String>),
 }
@@ -75,9 +81,10 @@ pub enum HoldRelease {
 impl HoldRelease {
     fn covers(&self, held: &HeldSnapshot) -> bool {
         match self {
-            Self::AllPassedOver => held.lost.is_none(),
-            Self::PassedOver(volumes) => held.lost.is_none() && volumes.contains(&held.backup.volume),
+            Self::AllPassedOver => held.is_passed_over(),
+            Self::PassedOver(volumes) => held.is_passed_over() && volumes.contains(&held.backup.volume),
             Self::Loss(volume) => held.lost.is_some() && held.backup.volume == *volume,
+            Self::Rotten(volume) => held.rotten.is_some() && held.backup.volume == *volume,
             Self::Removed(snapshots) => snapshots.contains(&held.backup.snapshot),
         }
     }
@@ -90,8 +97,11 @@ impl PlaceStatus {
             self.baselines.forget(snapshots);
         }
 
-        let released = self.held.0.extract_if(.., |held| wish.covers(held));
-        released.map(|held| held.backup).collect()
+        let released: Vec<HeldSnapshot> = self.held.0.extract_if(.., |held| wish.covers(held)).collect();
+        if let HoldRelease::Rotten(_) = wish {
+            released.iter().for_each(|held| self.accepted.add(held));
+        }
+        released.into_iter().map(|held| held.backup).collect()
     }
 
     /// Forgets the scheduled attempts, so that a new schedule counts from its own start.

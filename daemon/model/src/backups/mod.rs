@@ -4,5 +4,5 @@ pub(crate) mod app_update;
 pub mod backup_key;
 pub(crate) mod backup_place;
 pub(crate) mod keep;
-
+pub(crate) mod rotten;
 pub(crate) mod snapshot;

@@ -75,12 +75,13 @@ mod watch;
 pub use check::{Checked, Depth};
 pub use error::Error;
 pub use moment::Moment;
+pub use open_files::is_open_for_writing;
 pub use progress::Report;
 pub use prune::Forgotten;
 pub use repository::{Opened, create, open};
 pub use restore::{Content, Measured, Restored, Reuse, Shortage, Staged, StagedRestore, StagingState};
 pub use retention::Retention;
-pub use save::{Saved, Saving};
+pub use save::{Rot, RotSearch, Saved, Saving};
 
 #[cfg(test)]
 mod loop_disk;

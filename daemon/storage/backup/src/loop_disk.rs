@@ -20,6 +20,20 @@ impl LoopDisk {
         Self(folder)
     }
 
+    /// Zeroes a block of a file behind the file system's back, as a failing card does.
+    pub fn zero_block(&self, path: &str, block: u32) {
+        let script = format!(
+            "umount disk; debugfs -w -R 'zap_block -f {path} {block}' image; mount -o loop image disk"
+        );
+        let mut shell = Command::new("sh");
+        let done = shell
+            .args(["-ec", &script])
+            .current_dir(self.0.path())
+            .output()
+            .unwrap();
+        assert!(done.status.success(), "{done:?}");
+    }
+
     pub fn path(&self) -> PathBuf {
         self.0.path().join("disk")
     }

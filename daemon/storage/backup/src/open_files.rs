@@ -29,6 +29,11 @@ pub(crate) fn writable_inodes() -> HashSet<u64> {
     inodes
 }
 
+/// True if a process may write to the file with this inode without opening it again. Blocks.
+pub fn is_open_for_writing(inode: u64) -> bool {
+    writable_inodes().contains(&inode)
+}
+
 /// The inode in a line of proc_pid_maps(5), if the mapping is shared.
 fn shared_inode(line: &str) -> Option<u64> {
     let mut fields = line.split_ascii_whitespace();

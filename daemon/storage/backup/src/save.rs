@@ -4,7 +4,7 @@
 //!  part ─┬─ capture ───┬─ spool
 //!        │         busy_file
 //!        └─ pass ──────┴─ store ─┬─ chunker
-//!                                └─ catalog ── packer
+//!            └─ rot              └─ catalog ── packer
 //! ```
 //! `rustic_core`'s archiver is not used: it can neither store a part of a file again, nor merge changes into a tree.
 
@@ -15,11 +15,13 @@ mod chunker;
 mod packer;
 mod part;
 mod pass;
+mod rot;
 pub(crate) mod spool;
 mod store;
 
 pub(crate) use busy_file::Follower;
 pub(crate) use part::Part;
+pub use rot::{Rot, RotSearch};
 pub(crate) use spool::{MemoryUse, NotCaptured};
 pub(crate) use store::Store;
 
@@ -54,6 +56,9 @@ pub struct Saving {
     pub is_twin: bool,
     /// The snapshot's tags.
     pub tags: Vec<String>,
+    /// The search for rotten files.
+    #[serde(default)]
+    pub rot: RotSearch,
 }
 
 /// The outcome of saving a folder. Boards of earlier releases report a part of it.
@@ -72,6 +77,9 @@ pub struct Saved {
     pub added: u64,
     /// The reasons why the snapshot is marked as incomplete.
     pub problems: Vec<String>,
+    /// The rotten files that were found.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rot: Option<Rot>,
 }
 
 /// The numbers of a snapshot's summary.
@@ -202,6 +210,7 @@ impl Opened {
             bytes,
             added,
             problems,
+            ..Saved::default()
         })
     }
 }

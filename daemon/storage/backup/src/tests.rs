@@ -6,6 +6,7 @@ mod locks;
 mod moments;
 mod pauses;
 mod reads;
+mod rot;
 mod sftp;
 mod staging;
 
@@ -90,7 +91,7 @@ impl Board {
             excluded: model::Exclusions::default(),
             host: "home-1".to_owned(),
             is_twin: false,
-            tags: Vec::new(),
+            ..Saving::default()
         }
     }
 

@@ -56,6 +56,8 @@ pub struct BackupRequest {
     pub done: Vec<String>,
     /// The included folders and the excluded paths.
     pub scope: management::BackupScope,
+    /// How the files are read.
+    pub reading: management::Reading,
     /// Saves this board's named images too.
     pub images: bool,
     /// Tags for new snapshots.

@@ -83,7 +83,7 @@ pub(super) async fn list(api_client: &ApiClient, place: BackupPlace, output: Out
     for condition in api_client.call(management::api::conditions()).await? {
         if matches!(
             condition.kind,
-            ConditionKind::BackupOld | ConditionKind::VolumeShrunk
+            ConditionKind::BackupOld | ConditionKind::VolumeShrunk | ConditionKind::FilesRotten
         ) {
             let text = condition.text().replace(char::is_control, " ");
             println!("\nWarning: {}: {text}", condition.subject);

@@ -23,7 +23,7 @@ use access::S3Options;
 use clap::{Args, Subcommand};
 use client::ApiClient;
 use management::BackupListing;
-use management::{OperationSpec, Rehearse};
+use management::{OperationSpec, Rehearse, RepairFiles};
 use model::{BackupPlace, Keep};
 use serde_json::json;
 use workflows::backup::{Settings, sheet};
@@ -73,6 +73,14 @@ Example:
 
 Reads the whole repository. Damaged files are reported and replaced, and the next backup saves their contents
 again. Each scheduled backup checks a part of the data in the same way.";
+
+const REPAIR: &str = "\
+Example:
+  bramble backup repair photos
+
+A file is rotten if its content has changed under the same size and modification time, as on a failing disk.
+Backups find such files, and hold their good versions. This command puts those back while the app runs. A
+file that was changed or removed meanwhile is left as it is.";
 
 const KEY: &str = "\
 Example:
@@ -165,6 +173,12 @@ enum Command {
     /// Verify all backups, and report and repair damage.
     #[command(after_help = CHECK)]
     Check,
+    /// Replace a volume's rotten files by their good backups.
+    #[command(after_help = REPAIR)]
+    Repair {
+        /// The volume.
+        volume: String,
+    },
     /// Show the repository's key.
     #[command(after_help = KEY)]
     Key(Output),
@@ -188,11 +202,14 @@ enum Command {
     /// Let newer backups expire that a restore has passed over.
     #[command(after_help = release::EXAMPLES)]
     Release(release::Release),
-    /// End the warning of a volume that has lost files, and let its held backups expire.
+    /// End the warning of a volume with lost or rotten files, and let its held backups expire.
     #[command(after_help = dismiss::EXAMPLES)]
     Dismiss {
         /// The volume.
         volume: String,
+        /// Accept its rotten files as they are, instead of dismissing a loss.
+        #[arg(long)]
+        rotten: bool,
     },
 }
 
@@ -210,7 +227,11 @@ pub(crate) async fn run(backup: Backup) -> anyhow::Result<()> {
         Some(Command::Prune(which)) => prune::run(&api_client, which.into()).await,
         Some(Command::Forget(arguments)) => forget::run(&api_client, &arguments).await,
         Some(Command::Release(arguments)) => release::run(&api_client, &arguments).await,
-        Some(Command::Dismiss { volume }) => dismiss::run(&api_client, &volume).await,
+        Some(Command::Dismiss { volume, rotten }) => dismiss::run(&api_client, &volume, rotten).await,
+        Some(Command::Repair { volume }) => {
+            let spec = OperationSpec::RepairFiles(RepairFiles::of(&volume));
+            carry_out(&api_client, &spec).await.map(drop)
+        }
         Some(Command::Rehearse { app, which }) => {
             let spec = Rehearse {
                 app,

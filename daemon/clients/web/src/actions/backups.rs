@@ -9,8 +9,8 @@ use client::ApiClient;
 use management::api;
 use management::places::HoldRelease;
 use management::{
-    Backup, LostWish, OperationSpec, Rehearse, RestoreNoticeKind, RestorePlan, RestoreSubject, RestoreWish,
-    VolumeWish,
+    Backup, LostWish, OperationSpec, Rehearse, RepairFiles, RestoreNoticeKind, RestorePlan, RestoreSubject,
+    RestoreWish, VolumeWish,
 };
 use model::errdefs::Error;
 use model::{BackupPlace, Keep};
@@ -36,6 +36,13 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
             released.map_err(of_workflow)?;
             return Ok("The backups from before the loss now expire as all others do.".into());
         }
+        "dismiss-rotten" => {
+            let wish = HoldRelease::Rotten(form.required("volume")?.to_owned());
+            let released = workflows::backup::held::release(client, &wish).await;
+            released.map_err(of_workflow)?;
+            return Ok("Backups now save those files as they are.".into());
+        }
+        "repair" => OperationSpec::RepairFiles(RepairFiles::of(form.required("volume")?)),
         "end-second" => {
             let second = Settings::of(client, BackupPlace::Second)
                 .await

@@ -81,7 +81,10 @@ fn overview(view: &View<'_>, labels: &Labels) -> Markup {
     };
     let is_shown = |condition: &model::Condition| {
         condition.subject.kind == SubjectKind::Backups && condition.kind != ConditionKind::NoBackup
-            || condition.kind == ConditionKind::VolumeShrunk
+            || matches!(
+                condition.kind,
+                ConditionKind::VolumeShrunk | ConditionKind::FilesRotten
+            )
     };
     let secrets = view.secrets().unwrap_or_default();
     let second = secrets

@@ -10,6 +10,7 @@ use maud::{Markup, html};
 use model::{Condition, Remedy, RemedyAction as Action, Service, SubjectKind};
 
 const LOSS_DISMISSED: &str = "The backups from before the loss expire as all others do. They may have the only copy of the missing files.";
+const ROT_DISMISSED: &str = "Backups save these files as they are now. The backups with their earlier content expire as all others do.";
 
 fn service<'a>(view: &View<'a>, condition: &Condition) -> Option<&'a Service> {
     view.state
@@ -50,6 +51,7 @@ fn is_on_subjects_place(action: Action) -> bool {
         | Action::AddSecondPlace
         | Action::ReleaseBackups
         | Action::SettleLoss
+        | Action::RepairFiles
         | Action::InstallRelease
         | Action::SetAddress
         | Action::GetCertificates
@@ -113,6 +115,12 @@ fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Reme
             a.button href=(link(&["backups", "volume", subject.name.as_str(), target.as_str()])) { "See the backup" }
             (Target(backups::TO, &[("volume", subject.name.as_str())]).confirm(id, LOSS_DISMISSED, ("dismiss-loss", "Dismiss")))
         },
+        Action::RepairFiles => html! {
+            @if !target.is_empty() {
+                (Target(backups::TO, &[("volume", target)]).buttons(&format!("{id}-repair"), &[("repair", "Repair")]))
+            }
+            (Target(backups::TO, &[("volume", subject.name.as_str())]).confirm(id, ROT_DISMISSED, ("dismiss-rotten", "Dismiss")))
+        },
         Action::BackUp => Target(backups::TO, &[("volume", target)]).buttons(id, &[("run", "Back up now")]),
         _ => return None,
     })
@@ -148,7 +156,7 @@ fn release(view: &View<'_>, id: &str, volume: &str) -> Markup {
     let own = held
         .0
         .iter()
-        .filter(|one| one.lost.is_none() && one.backup.volume == volume);
+        .filter(|one| one.is_passed_over() && one.backup.volume == volume);
     let Some(newest) = own.map(|one| one.backup.time).max() else {
         return html! {};
     };

@@ -23,6 +23,7 @@ mod opening;
 mod passed_over;
 mod put_back;
 mod rehearsals;
+mod repairs;
 mod replicate;
 mod replicated_moves;
 mod restores;
@@ -79,6 +80,7 @@ fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcom
         OperationSpec::Balance(spec) => balance::next(draft, operation, &spec),
         OperationSpec::Import(spec) => imports::next(operation, spec, outcome),
         OperationSpec::PutBack(spec) => put_back::next(draft, operation, spec, outcome),
+        OperationSpec::RepairFiles(spec) => repairs::next(draft, operation, &spec, outcome),
         OperationSpec::Move(spec) => moves::next(draft, operation, &spec, outcome),
         OperationSpec::MoveReplicated(spec) => replicated_moves::next(draft, operation, &spec, outcome),
         OperationSpec::Replicate(spec) => replicate::next(draft, operation, &spec, outcome),
@@ -130,6 +132,7 @@ fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
         }
         OperationSpec::Import(_)
         | OperationSpec::PutBack(_)
+        | OperationSpec::RepairFiles(_)
         | OperationSpec::Balance(_)
         | OperationSpec::Restore(_)
         | OperationSpec::MoveApp(_)
@@ -182,6 +185,7 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<Notice, String>
         OperationSpec::Balance(spec) => balance::check(draft, spec),
         OperationSpec::Import(spec) => imports::check(draft, spec),
         OperationSpec::PutBack(spec) => put_back::check(draft, spec),
+        OperationSpec::RepairFiles(spec) => repairs::check(draft, spec),
         OperationSpec::Move(spec) => moves::check(draft, spec).map(|()| moves::title(draft, spec)),
         OperationSpec::MoveReplicated(spec) => replicated_moves::check(draft, spec),
         OperationSpec::Replicate(spec) => replicate::check(draft, spec),

@@ -183,6 +183,8 @@ kinds! {
     VolumeSuperseded = "volume-superseded", Warning;
     /// The volume has lost much of its files, and its backup from before is held until the owner decides.
     VolumeShrunk = "volume-shrunk", Warning;
+    /// Files of the volume have rotted on their disk, and their good backup is held until the owner decides.
+    FilesRotten = "files-rotten", Warning;
     /// The last backup failed.
     BackupFailed = "backup-failed", Warning;
     /// A scheduled backup is overdue.

@@ -68,6 +68,8 @@ pub enum RemedyAction {
     ReleaseBackups,
     /// Restores the volume's files from the snapshot that the target names, or dismisses their loss.
     SettleLoss,
+    /// Accepts the volume's rotten files as they are, or repairs them if the target names the volume.
+    RepairFiles,
     /// Updates the boards to the latest release.
     InstallRelease,
     /// Sets the floating address.

@@ -14,6 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
+/// The nonce and the tag of an encrypted blob.
+const SEAL_LENGTH: u32 = 32;
+
 type Key = (BlobType, Id);
 
 #[derive(Clone, Copy)]
@@ -108,6 +111,22 @@ impl Catalog {
     pub fn has(&self, kind: BlobType, id: Id) -> bool {
         let key = (kind, id);
         self.queued.contains(&key) || !self.damaged.contains(&key) && self.index.find(&key).is_some()
+    }
+
+    /// True if the repository had this chunk before the backup.
+    pub fn had_data(&self, id: Id) -> bool {
+        let key = (BlobType::Data, id);
+        self.index
+            .old
+            .binary_search_by(|(other, _)| other.cmp(&key))
+            .is_ok()
+    }
+
+    /// The length of a chunk's content.
+    pub fn data_length(&self, id: Id) -> Option<u64> {
+        let at = self.index.find(&(BlobType::Data, id))?;
+        let unsealed = at.length.saturating_sub(SEAL_LENGTH);
+        Some(at.uncompressed.map_or(unsealed, NonZeroU32::get).into())
     }
 
     /// Adds a blob, unless the repository has it. The blob can be read after the next [`Self::flush`].

@@ -3,6 +3,7 @@
 use super::busy_file::{BusyFile, BusyFiles, Follower};
 use super::capture::{Capture, Captured};
 use super::pass::Pass;
+use super::rot::{Rot, RotCheck};
 use super::spool::{MemoryUse, NotCaptured, Spool};
 use super::{Saved, Saving, Store, Totals};
 use crate::error::Error;
@@ -39,6 +40,7 @@ pub(crate) struct Part {
     pending: Selection,
     /// Their copies; none unless all were captured.
     captured: Option<Captured>,
+    rot: Option<Rot>,
 }
 
 /// Identifies the folder and the folders among its entries, to detect their replacement. An entry may be a mount point.
@@ -54,6 +56,8 @@ fn identity(saving: &Saving) -> Vec<Option<(u64, u64)>> {
 impl Part {
     /// Fails if the folder can't be opened.
     pub fn new(saving: Saving, follower: Rc<Follower>, memory: MemoryUse) -> Result<Self, Error> {
+        // The snapshot's start precedes the first sync: a file with an earlier time of change was at rest.
+        let snapshot = saving.new_snapshot();
         let problems = Problems::default();
         let watch = Watch::new(&saving.folder, &saving.entries, &saving.excluded);
         Ok(Self {
@@ -61,7 +65,7 @@ impl Part {
             source: Source::new(&saving.folder, &saving.entries, problems.clone())?
                 .for_backup(&watch, &saving.excluded),
             spool: Spool::new(&saving.folder, memory),
-            snapshot: saving.new_snapshot(),
+            snapshot,
             busy: BusyFiles::new(),
             begun: Timestamp::now(),
             parent_tree: None,
@@ -69,6 +73,7 @@ impl Part {
             totals: Totals::default(),
             pending: Selection::all().clone(),
             captured: None,
+            rot: None,
             saving,
             watch,
             problems,
@@ -94,7 +99,13 @@ impl Part {
             None => self.source.size(),
         };
         store.begin(&self.saving.name, size);
-        self.pass(store, open, None)
+
+        let mut check = parents
+            .first()
+            .and_then(|parent| RotCheck::new(&self.saving.rot, parent));
+        self.pass(store, open, None, check.as_mut())?;
+        self.rot = check.and_then(RotCheck::finish);
+        Ok(())
     }
 
     /// Stores the pending entries: as they were captured, or else as they are now.
@@ -103,7 +114,7 @@ impl Part {
             return Ok(());
         }
         store.begin(&self.saving.name, 0);
-        self.pass(store, &HashSet::new(), None)
+        self.pass(store, &HashSet::new(), None, None)
     }
 
     /// Stores these changes too, but only captures those of followed files, as long as the spool has room.
@@ -116,7 +127,7 @@ impl Part {
             return Ok(());
         }
         store.begin(&self.saving.name, 0);
-        self.pass(store, &HashSet::new(), Some(Selection::default()))?;
+        self.pass(store, &HashSet::new(), Some(Selection::default()), None)?;
         self.capture(&Selection::default(), u64::MAX)
             .or_else(|_| self.store_pending(store))
     }
@@ -126,6 +137,7 @@ impl Part {
         store: &mut Store,
         open: &HashSet<u64>,
         deferred: Option<Selection>,
+        rot: Option<&mut RotCheck>,
     ) -> Result<(), Error> {
         let (selection, captured) = (take(&mut self.pending), self.captured.take());
         if selection.is_whole {
@@ -140,6 +152,7 @@ impl Part {
             begun: self.begun,
             open,
             deferred,
+            rot,
         };
         let tree = pass.folder(Path::new(""), self.tree, &selection, captured.as_ref())?;
         self.pending = pass.deferred.unwrap_or_default();
@@ -244,6 +257,9 @@ impl Part {
         if own.is_empty() && !reasons.is_empty() {
             snapshot.tags.add(model::SnapshotTag::Read.with("all"));
         }
-        opened.write_snapshot(snapshot, &self.saving, problems.to_vec(), totals)
+
+        let mut saved = opened.write_snapshot(snapshot, &self.saving, problems.to_vec(), totals)?;
+        saved.rot.clone_from(&self.rot);
+        Ok(saved)
     }
 }

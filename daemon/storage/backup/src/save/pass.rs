@@ -2,6 +2,7 @@
 
 use super::busy_file::{BusyFiles, Follower, MAX_FILES, MIN_SIZE};
 use super::capture::{Captured, Content};
+use super::rot::RotCheck;
 use super::spool::Piece;
 use super::{Failure, Store, Totals};
 use crate::error::Error;
@@ -36,6 +37,8 @@ pub(super) struct Pass<'a> {
     pub begun: Timestamp,
     /// With this, followed files are left out and collected for a capture: their upload would be outdated at once.
     pub deferred: Option<Selection>,
+    /// Only the first pass has the parent snapshot's nodes to compare with.
+    pub rot: Option<&'a mut RotCheck>,
 }
 
 impl Pass<'_> {
@@ -162,6 +165,9 @@ impl Pass<'_> {
                     Some(Content::Folder(captured)) => Some(captured),
                     _ => None,
                 };
+                if let Some((rot, earlier)) = self.rot.as_mut().zip(earlier) {
+                    rot.enter(path, earlier, &node);
+                }
                 let tree = earlier.and_then(|earlier| earlier.subtree);
                 node.subtree = Some(self.folder(path, tree, selection, captured)?);
                 return Ok(Some(node));
@@ -172,14 +178,8 @@ impl Pass<'_> {
             }
             Some(content) => self.captured_file(content, size),
             // A file that is selected by its name has changed, whatever its times say.
-            None => match earlier
-                .filter(|_| selection.is_whole)
-                .and_then(|earlier| self.unchanged(earlier, &node))
-            {
-                Some(chunks) => {
-                    self.store.advance(size);
-                    Ok(Some((chunks, size)))
-                }
+            None => match earlier.filter(|_| selection.is_whole) {
+                Some(earlier) => self.known_file(path, earlier, &node),
                 None => self.live_file(path, &node),
             },
         };
@@ -197,6 +197,31 @@ impl Pass<'_> {
             }
             Err(Failure::Repository(error)) => Err(error),
         }
+    }
+
+    /// Stores a file that the earlier tree has too.
+    fn known_file(&mut self, path: &Path, earlier: &Node, node: &Node) -> Stored {
+        // A program that has the file open may be writing, and would not see a repaired file.
+        let is_closed = !self.open.contains(&node.meta.inode);
+
+        if let Some(chunks) = self.unchanged(earlier, node) {
+            let rot = self.rot.as_mut().filter(|_| is_closed);
+            let open = || self.source.open(path);
+            let is_outdated =
+                rot.is_some_and(|rot| rot.read_back(path, node, &chunks, &self.store.blobs, open));
+            if !is_outdated {
+                self.store.advance(node.meta.size);
+                return Ok(Some((chunks, node.meta.size)));
+            }
+        }
+
+        let stored = self.live_file(path, node)?;
+        if let Some((rot, (chunks, _))) = self.rot.as_mut().filter(|_| is_closed).zip(stored.as_ref()) {
+            rot.compare(path, (earlier, node), chunks, &self.store.blobs, || {
+                self.source.open(path)
+            });
+        }
+        Ok(stored)
     }
 
     /// The chunks of a file that need not be read again.

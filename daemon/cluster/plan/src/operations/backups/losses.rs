@@ -7,7 +7,7 @@ use super::{records, steps};
 use crate::draft::Draft;
 use crate::operations::add_note;
 use jiff::SignedDuration;
-use management::places::{HeldSnapshot, SavedSize, SizeBaseline, SizeBaselines, SizedBackup};
+use management::places::{HeldSnapshot, HeldSnapshots, SavedSize, SizeBaseline, SizeBaselines, SizedBackup};
 use management::{Operation, OperationSpec, SavedVolume, Step};
 use model::settings::backup::{ID, KEEP, RETENTION};
 use model::{AppSnapshot, BackupPlace, Keep, is_anonymous_name};
@@ -72,6 +72,7 @@ fn compare(
                 },
                 repository: baseline.repository.clone(),
                 lost: Some(old.size.minus(new.size)),
+                rotten: None,
             }));
         }
     }
@@ -157,13 +158,14 @@ pub(super) fn detect(draft: &mut Draft<'_>, operation: &mut Operation, step: &St
     }
     draft.edit_place_status(BackupPlace::First, |status| status.baselines = baselines);
     if !held.is_empty() {
-        hold(draft, held);
+        hold(draft, |all| all.insert(held));
     }
 }
 
-fn hold(draft: &mut Draft<'_>, snapshots: Vec<HeldSnapshot>) {
+/// Adds holds, and keeps an earlier release from pruning their snapshots.
+pub(super) fn hold(draft: &mut Draft<'_>, add: impl FnOnce(&mut HeldSnapshots)) {
     let first = BackupPlace::First;
-    draft.edit_place_status(first, |status| status.held.insert(snapshots));
+    draft.edit_place_status(first, |status| add(&mut status.held));
 
     // A board on trial may return to a release that knows no holds, and that prunes nothing without KEEP.
     if draft.manager_before(Format::Claims).is_some() {

@@ -16,6 +16,7 @@ pub(super) mod checks;
 pub(super) mod data_disk;
 mod losses;
 pub(super) mod records;
+mod rotten;
 pub(super) mod schedule;
 mod scope;
 pub(super) mod steps;
@@ -230,6 +231,7 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step:
         }
     }
     records::note_repository(draft, spec.place, &output.repository);
+    rotten::hold(draft, operation, step, &output.rotten);
     let BackupOutput {
         volumes, failures, ..
     } = output;
@@ -314,7 +316,7 @@ fn should_be_open(draft: &Draft<'_>, name: &str) -> bool {
 }
 
 /// The board that has a volume's data.
-fn home(draft: &Draft<'_>, name: &str) -> Option<NodeId> {
+pub(super) fn home(draft: &Draft<'_>, name: &str) -> Option<NodeId> {
     match draft.volume_named(name) {
         Some(replicated) => replicated.writer.clone(),
         None => Some(draft.local_volume(name)?.primary()?.node.clone()),

@@ -4,10 +4,10 @@ use super::{apps, home, is_saved, is_trusted, unattempted, unsaved, volumes_save
 use crate::draft::Draft;
 use crate::operations::{Next, absence, add_note, claims};
 use management::{
-    Action, Backup, BackupStatus, BackupStep, Operation, OperationSpec, OperationStatus, Phase, Save,
-    SavedApp, Step,
+    Action, Backup, BackupStatus, BackupStep, Operation, OperationSpec, OperationStatus, Phase, Reading,
+    Save, SavedApp, Step,
 };
-use model::{Node, NodeId, NodeState};
+use model::{BackupPlace, Node, NodeId, NodeState};
 use state::Format;
 use std::collections::BTreeSet;
 
@@ -205,6 +205,10 @@ fn share(
             && volume.copy_on(node).is_some()
             && volume.primary().is_some_and(|primary| primary.node != *node)
     });
+    let reading = Reading {
+        read_back: spec.nightly,
+        accepted: draft.place_status(BackupPlace::First).accepted.0.clone(),
+    };
     Save {
         volumes: spec.volumes.clone(),
         twins: twins.map(|volume| volume.name.clone()).collect(),
@@ -213,6 +217,7 @@ fn share(
         done: status.done.get(node).cloned().unwrap_or_default(),
         may_be_empty: false,
         scope,
+        reading,
     }
 }
 

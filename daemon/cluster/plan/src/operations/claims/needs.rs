@@ -97,7 +97,7 @@ pub(super) fn turns(draft: &Draft<'_>, operation: &Operation) -> Vec<Claim> {
     match (spec, status.phase) {
         (OperationSpec::Backup(_), _) => turns.push(Resource::Store.shared()),
         (OperationSpec::RestoreCluster(_), _) => turns.push(Resource::Store.exclusive()),
-        (OperationSpec::Restore(_) | OperationSpec::PutBack(_), _)
+        (OperationSpec::Restore(_) | OperationSpec::PutBack(_) | OperationSpec::RepairFiles(_), _)
         | (
             OperationSpec::Move(_) | OperationSpec::Replicate(_),
             Phase::Stopping | Phase::Syncing | Phase::Closing,
