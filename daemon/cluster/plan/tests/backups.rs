@@ -726,3 +726,32 @@ fn rotten_files_hold_their_backup_until_each_is_repaired() {
     assert_eq!(held(simulated), []);
     assert!(!has_condition(simulated, ConditionKind::FilesRotten));
 }
+
+#[test]
+fn a_missed_write_ends_tracing_until_the_owner_has_switched_it_off_and_on() {
+    let simulated = &mut cluster(&[]);
+    let switch = |simulated: &mut SimulatedCluster, value| {
+        let mut cluster = (**simulated.view.cluster().unwrap()).clone();
+        settings::BACKUP_TRACING.set(&mut cluster.spec, value);
+        simulated.commit(Transaction::new().update(cluster));
+    };
+    let state = |simulated: &mut SimulatedCluster| {
+        let warns = has_condition(simulated, ConditionKind::BackupTracingFailed);
+        (warns, find_rotten(simulated, &[]).reading.is_untraced)
+    };
+    assert_eq!(state(simulated), (false, false));
+
+    start(simulated, OperationSpec::Backup(Backup::default())).unwrap();
+    perform(simulated, |step| {
+        Ok(BackupOutput {
+            missed_write_on: Some("board-2".to_owned()),
+            ..saves(step)?
+        })
+    });
+    assert_eq!(state(simulated), (true, true));
+
+    switch(simulated, Some(false));
+    assert_eq!(state(simulated), (false, true));
+    switch(simulated, None);
+    assert_eq!(state(simulated), (false, false));
+}

@@ -109,9 +109,17 @@ impl<'a> Answer<'a> {
         let pause = pause
             .map(|seconds| format!(", writers paused for {seconds:.2} s"))
             .unwrap_or_default();
+        let tracing = match (saved.has_missed_write, saved.is_traced) {
+            (true, _) => ", repeated without tracing as the kernel missed a write",
+            (false, true) => ", writes traced",
+            (false, false) => "",
+        };
+        if saved.has_missed_write {
+            backup.missed_write_on = Some(board.to_owned());
+        }
         if !saved.id.is_empty() {
             notes.push(format!(
-                "{board}: {id} saved, {bytes} in {} files, {added} new{pause}",
+                "{board}: {id} saved, {bytes} in {} files, {added} new{tracing}{pause}",
                 saved.files
             ));
             backup.repository = saved.repository;

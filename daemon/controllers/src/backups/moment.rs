@@ -4,6 +4,7 @@
 //!  all files ─┬─ pre hooks ─┬─ the changes ─┬─ pause ─┬─ the last changes ─ resume ─┬─ their upload ─ post hooks ─ the snapshots
 //! ```
 //! Boards wait for each other at each `┬`. All writers are paused at the fourth, which is the moment.
+//! The audit of traced files follows the resumption. A write that the kernel has missed leads to another pause.
 
 use super::barriers::Participant;
 use super::process::Process;
@@ -108,19 +109,20 @@ impl Moment<'_> {
         // A hook on one board may write to a volume on another.
         self.barrier(false).await?;
         for round in 1..=MAX_PAUSES {
-            let standing: Standing = self.ask(&Order::CatchUp).await?;
-            // Boards that are quiet at different times have no moment in common.
-            if !self.may_pause || self.participant.is_alone() && standing.changed.is_empty() {
+            if self.catch_up().await? {
                 return Ok(());
             }
             let _: Standing = self.ask(&Order::Prepare).await?;
-            let (standing, took) = self.read_paused().await?;
+            let (mut standing, took) = self.read_paused().await?;
             *longest = took.max(*longest);
             if took.is_some_and(|took| took >= MAX_PAUSE) {
                 self.reasons.push(different_times(&format!(
                     "saving the changes took longer than the {} s for which containers may be paused",
                     MAX_PAUSE.as_secs()
                 )));
+            }
+            if standing.changed.is_empty() {
+                standing = self.ask(&Order::Audit).await?;
             }
             if !self
                 .barrier(!standing.changed.is_empty() && self.reasons.is_empty())
@@ -136,6 +138,24 @@ impl Moment<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Reads the changes while the programs run. True if no pause has to follow.
+    async fn catch_up(&mut self) -> Result<bool, String> {
+        // The job stops tracing at its first miss, so the second audit passes.
+        loop {
+            let standing: Standing = self.ask(&Order::CatchUp).await?;
+            // Boards that are quiet at different times have no moment in common.
+            let is_quiet = self.participant.is_alone() && standing.changed.is_empty();
+            if self.may_pause && !is_quiet {
+                return Ok(false);
+            }
+
+            let audited: Standing = self.ask(&Order::Audit).await?;
+            if audited.changed.is_empty() {
+                return Ok(true);
+            }
+        }
     }
 
     /// The pass with paused writers, and the time for which they were paused. Also if there is none: a writer may have ended during the pass before.

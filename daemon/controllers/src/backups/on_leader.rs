@@ -159,6 +159,7 @@ impl LeaderSteps<'_> {
             all.notes.extend(notes);
             all.backup.volumes.extend(backup.volumes);
             all.backup.rotten.extend(backup.rotten);
+            all.backup.missed_write_on = all.backup.missed_write_on.or(backup.missed_write_on);
             all.backup.failures.extend(backup.failures);
             all.backup.repository = backup.repository.max(all.backup.repository);
         }

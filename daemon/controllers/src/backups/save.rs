@@ -172,6 +172,7 @@ impl SavingVolumes {
                 .cloned()
                 .collect(),
             rot: self.rot_search(&member.name),
+            is_untraced: request.reading.is_untraced,
         });
         let job = self.repository.job(Work::SaveMoment(savings.collect()));
         let is_partial = group.iter().any(|member| member.is_partial);

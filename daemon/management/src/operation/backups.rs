@@ -99,6 +99,8 @@ pub struct Reading {
     pub read_back: bool,
     /// The files that never count as rotten.
     pub accepted: Vec<AcceptedFile>,
+    /// True if the kernel is not asked for the changed blocks of large files.
+    pub is_untraced: bool,
 }
 
 impl Reading {
@@ -199,6 +201,9 @@ pub struct BackupOutput {
     /// The rotten files that boards have found, each list with the snapshot that has their good versions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rotten: Vec<(AppSnapshot, RottenFiles)>,
+    /// The name of a board whose kernel has failed to report a traced write.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missed_write_on: Option<String>,
 }
 
 /// A board's attempt to save a volume.

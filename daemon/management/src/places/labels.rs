@@ -18,6 +18,7 @@ const APPEND_ONLY: Setting<bool> = Setting::new("bramble.backup.append-only");
 const HELD: Setting<HeldSnapshots> = Setting::new("bramble.backup.held");
 const BASELINES: Setting<SizeBaselines> = Setting::new("bramble.backup.baselines");
 const ACCEPTED: Setting<AcceptedFiles> = Setting::new("bramble.backup.accepted");
+const MISSED_WRITE: Setting<String> = Setting::new("bramble.backup.missed-write");
 
 impl PlaceStatus {
     /// Reads the labels. An invalid value counts as absent.
@@ -34,6 +35,7 @@ impl PlaceStatus {
             held: HELD.get(labels).unwrap_or_default(),
             baselines: BASELINES.get(labels).unwrap_or_default(),
             accepted: ACCEPTED.get(labels).unwrap_or_default(),
+            missed_write_on: MISSED_WRITE.get(labels),
         }
     }
 
@@ -51,6 +53,7 @@ impl PlaceStatus {
         HELD.set(labels, unless_default(&self.held));
         BASELINES.set(labels, unless_default(&self.baselines));
         ACCEPTED.set(labels, unless_default(&self.accepted));
+        MISSED_WRITE.set(labels, self.missed_write_on.clone());
     }
 
     /// Changes the status in the labels.

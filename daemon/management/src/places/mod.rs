@@ -60,6 +60,9 @@ pub struct PlaceStatus {
     pub baselines: SizeBaselines,
     /// Of the first place: the rotten files that the owner has dismissed.
     pub accepted: AcceptedFiles,
+    /// Of the first place: the name of a board whose kernel has failed to report a traced write. A backup with
+    /// tracing switched off clears the name.
+    pub missed_write_on: Option<String>,
 }
 
 /// The holds that an owner ends. A released snapshot expires as all others do.

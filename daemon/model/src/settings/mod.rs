@@ -53,6 +53,8 @@ table! {
     VOLUME_DRIVER: VolumeDriver = "bramble.volume_driver", Users;
     /// Whether tasks stay with their local volumes.
     VOLUME_AFFINITY: bool = crate::VOLUME_AFFINITY, Users;
+    /// Whether backups ask the kernel for the changed blocks of large files.
+    BACKUP_TRACING: bool = "bramble.backup_tracing", Users;
     /// The address that one board at a time holds.
     FLOATING_ADDRESS: FloatingSetting = "bramble.floating_address", Users;
     /// The name or address at which devices find the home.

@@ -146,6 +146,8 @@ pub enum Order {
     Prepare,
     /// [`Moment::read_paused`]
     ReadPaused,
+    /// [`Moment::audit`]
+    Audit,
     /// [`Moment::store`]
     Store,
     /// [`Moment::finish`]. Its answer is the job's result.
@@ -235,6 +237,7 @@ fn obey(mut moment: Moment, orders: &Receiver<Vec<u8>>) -> Result<Vec<Saved>, Er
                 Order::CatchUp => moment.catch_up()?,
                 Order::Prepare => at_usual_priority(|| moment.prepare()).map(|()| Vec::new())?,
                 Order::ReadPaused => at_usual_priority(|| moment.read_paused()),
+                Order::Audit => moment.audit(),
                 Order::Store => moment.store().map(|()| Vec::new())?,
                 Order::Finish(reasons) => return moment.finish(&reasons),
             };

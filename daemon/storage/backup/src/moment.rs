@@ -8,9 +8,13 @@
 //!                 └─ if files changed even then, ─┘
 //!                    or could not be captured
 //! ```
+//! Before the upload, an audit checks the changed blocks that the kernel has reported. After a miss, the caller
+//! goes back to catching up, and the kernel is no longer asked.
+//!
 //! The caller pauses the programs for one call only, which copies to a spool on the board and makes no request to the repository.
 
 use crate::error::Error;
+use crate::job::WARNING;
 use crate::lock::{LONG_WAIT, Lock, Mode};
 use crate::open_files::writable_inodes;
 use crate::repository::Opened;
@@ -36,6 +40,7 @@ pub struct Moment {
     /// Each folder, or the reason why it can't be opened.
     parts: Vec<Result<Part, String>>,
     has_paused: bool,
+    has_missed_write: bool,
     obstacle: Option<String>,
     _lock: Lock,
 }
@@ -50,6 +55,9 @@ impl Opened {
         let (known, _) = self.snapshot_files()?;
         let mut store = Store::new(&self)?;
         let (follower, memory) = (Rc::new(Follower::new()?), MemoryUse::default());
+        if savings.iter().any(|saving| saving.is_untraced) {
+            follower.stop_tracing();
+        }
         let (open, mut parts) = (writable_inodes(), Vec::new());
         for saving in savings {
             let mut part = Part::new(saving, follower.clone(), memory.clone());
@@ -63,6 +71,7 @@ impl Opened {
             store,
             parts,
             has_paused: false,
+            has_missed_write: false,
             obstacle: None,
             _lock: lock,
         })
@@ -171,6 +180,25 @@ impl Moment {
         changed.map(|(part, _)| part.saving.name.clone()).collect()
     }
 
+    /// Compares the traced files with their captures, while the programs run. If the kernel has missed a write,
+    /// returns the names of all folders: they have to be captured again, from [`Self::catch_up`] on.
+    pub fn audit(&mut self) -> Vec<String> {
+        if !self.parts.iter_mut().flatten().any(Part::audit) {
+            return Vec::new();
+        }
+
+        eprintln!("{WARNING}the kernel did not report a write, so the backup is repeated without tracing");
+        self.has_missed_write = true;
+        self.obstacle = Some("the kernel did not report a write. Repeat the backup".to_owned());
+
+        let mut names = Vec::new();
+        for part in self.parts.iter_mut().flatten() {
+            part.start_over_untraced();
+            names.push(part.saving.name.clone());
+        }
+        names
+    }
+
     /// The reason why the last pause could not capture all changes, with the remedy.
     pub fn obstacle(&self) -> Option<&str> {
         self.obstacle.as_deref()
@@ -201,7 +229,10 @@ impl Moment {
     pub fn finish(mut self, reasons: &[String]) -> Result<Vec<Saved>, Error> {
         self.store()?;
         let finish = |part: &Result<Part, String>| match part {
-            Ok(part) => part.finish(&self.opened, &mut self.store, reasons),
+            Ok(part) => Ok(Saved {
+                has_missed_write: self.has_missed_write,
+                ..part.finish(&self.opened, &mut self.store, reasons)?
+            }),
             Err(problem) => Ok(Saved {
                 problems: vec![problem.clone()],
                 ..Saved::default()

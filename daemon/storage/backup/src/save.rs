@@ -59,6 +59,9 @@ pub struct Saving {
     /// The search for rotten files.
     #[serde(default)]
     pub rot: RotSearch,
+    /// True if the kernel is not asked for the changed blocks of this folder, nor of the others of its moment.
+    #[serde(default)]
+    pub is_untraced: bool,
 }
 
 /// The outcome of saving a folder. Boards of earlier releases report a part of it.
@@ -80,6 +83,10 @@ pub struct Saved {
     /// The rotten files that were found.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rot: Option<Rot>,
+    /// True if the kernel has told the changed blocks of large files.
+    pub is_traced: bool,
+    /// True if the kernel failed to report a write, so that the moment was captured again without tracing.
+    pub has_missed_write: bool,
 }
 
 /// The numbers of a snapshot's summary.

@@ -1,6 +1,7 @@
 //! Real repositories in temporary folders: what is saved comes back.
 
 mod append_only;
+mod audits;
 mod damage;
 mod locks;
 mod moments;

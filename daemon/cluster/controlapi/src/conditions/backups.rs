@@ -3,6 +3,7 @@
 use crate::ClusterView;
 use management::is_of_rehearsal;
 use management::places::PlaceStatus;
+use model::settings::BACKUP_TRACING;
 use model::settings::backup::{REPOSITORY, SCHEDULE, counted_from};
 use model::{
     BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, Notice, RemedyAction, Secret,
@@ -33,6 +34,7 @@ pub(super) fn conditions(cluster: &ClusterView) -> impl Iterator<Item = Conditio
             of_shared_disk(cluster, place, own),
         ]);
     }
+    found.push(of_missed_write(cluster));
     // One hint is enough while both places lack volumes.
     if found[0].is_none() && secret(BackupPlace::Second).is_some() {
         found[0] = of_unsaved_volumes(cluster, BackupPlace::Second, &left_out);
@@ -108,6 +110,24 @@ fn of_shared_disk(cluster: &ClusterView, place: BackupPlace, secret: &Secret) ->
     ];
     let advice = "move them to another disk (bramble volume move), or add a second place (bramble backup init --second)";
     (!names.is_empty()).then(|| Condition::new(ConditionKind::BackupSharesDisk, text).advise(advice))
+}
+
+fn of_missed_write(cluster: &ClusterView) -> Option<Condition> {
+    let board = cluster
+        .view
+        .place_status(BackupPlace::First)
+        .missed_write_on
+        .clone()?;
+    if cluster.view.setting(BACKUP_TRACING) == Some(false) {
+        return None;
+    }
+
+    let text = format!(
+        "the kernel of {board} did not report a write during a backup, which was therefore repeated. Backups no \
+         longer trace writes, and pause large databases for longer"
+    );
+    let advice = "accept that with bramble swarm settings backup_tracing=false";
+    Some(Condition::new(ConditionKind::BackupTracingFailed, text).advise(advice))
 }
 
 fn of_damage(place: BackupPlace, status: &PlaceStatus) -> Option<Condition> {

@@ -193,6 +193,8 @@ kinds! {
     BackupOld = "backup-old", Warning;
     /// The repository of backups is damaged.
     BackupDamaged = "backup-damaged", Warning;
+    /// A board's kernel has failed to report a write to a backup that was tracing it.
+    BackupTracingFailed = "backup-tracing-failed", Warning;
     /// Backups leave out the volumes of a worker that is not trusted.
     BackupLeftOut = "backup-left-out", Warning;
     /// An app writes to a folder or an external volume that backups don't save.

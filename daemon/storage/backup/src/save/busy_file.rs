@@ -12,6 +12,7 @@ use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use rustic_core::repofile::BlobType;
 use rustic_core::{DataId, Id};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
@@ -54,7 +55,8 @@ impl Hasher {
 /// What the busy files of a job share.
 pub(crate) struct Follower {
     hasher: Arc<Hasher>,
-    kernel: ChangedBlocks,
+    /// None if the kernel is not asked for changes.
+    kernel: RefCell<Option<ChangedBlocks>>,
 }
 
 impl Follower {
@@ -65,14 +67,24 @@ impl Follower {
         let key = key.map_err(|_| Error::Failed("generating a random key failed".to_owned()))?;
         Ok(Self {
             hasher: Arc::new(Hasher(LessSafeKey::new(key))),
-            kernel: ChangedBlocks::new(),
+            kernel: RefCell::new(Some(ChangedBlocks::new())),
         })
+    }
+
+    /// Files that are followed from now on are compared as a whole.
+    pub fn stop_tracing(&self) {
+        self.kernel.take();
     }
 
     /// Begins to follow a file of which nothing is stored yet.
     pub(super) fn follow(&self, file: File, size: u64) -> BusyFile {
         BusyFile {
-            tracked: self.kernel.track(&file),
+            tracked: self
+                .kernel
+                .borrow()
+                .as_ref()
+                .and_then(|kernel| kernel.track(&file)),
+            rests_on_reports: false,
             needs_full_comparison: true,
             version: Version {
                 file,
@@ -296,6 +308,8 @@ pub(super) struct BusyFile {
     tracked: Option<TrackedFile>,
     /// True if the version lacks changes that the kernel will not report again.
     needs_full_comparison: bool,
+    /// True if the version is only right if the kernel has reported all changes.
+    rests_on_reports: bool,
 }
 
 impl BusyFile {
@@ -308,11 +322,37 @@ impl BusyFile {
         self.tracked.is_some()
     }
 
+    /// Compares all blocks with the live file. True if a block differs that the kernel has not reported, so that
+    /// the version may lack changes from before the last capture too.
+    pub fn audit(&mut self) -> bool {
+        let is_due = self.rests_on_reports && !self.needs_full_comparison;
+        let Some(tracked) = self.tracked.as_mut().filter(|_| is_due) else {
+            return false;
+        };
+
+        // The comparison comes first: a write during it is then in the report.
+        let blocks: Vec<Range<u64>> = self.version.blocks(0..self.version.size).collect();
+        tracked.has_missed(&self.version.changed(&blocks))
+    }
+
+    /// From now on, each capture compares all blocks.
+    pub fn stop_tracing(&mut self) {
+        self.tracked = None;
+    }
+
+    /// Loses the kernel's reports of the writes so far. False if the file is not tracked.
+    #[cfg(test)]
+    pub fn withhold_reports(&mut self) -> bool {
+        self.version.file.sync_all().unwrap();
+        self.tracked.as_mut().and_then(TrackedFile::take).is_some()
+    }
+
     /// Spools the blocks that have changed since the last call.
     pub fn capture(&mut self, spool: &mut Spool) -> Result<(), NotCaptured> {
         let reported = self.tracked.as_mut().and_then(TrackedFile::take);
         let reported = reported.filter(|_| !self.needs_full_comparison);
         self.needs_full_comparison = true;
+        self.rests_on_reports = reported.is_some();
         let version = &mut self.version;
         let size = version.file.metadata().map_err(NotCaptured::Unreadable)?.len();
         // With the file's size, the length of its last block changes.
@@ -345,6 +385,7 @@ impl BusyFile {
         self.version.patches.clear();
         self.version.size = self.version.stored_size();
         self.needs_full_comparison = true;
+        self.rests_on_reports = false;
     }
 
     /// Stores the file as it was at the last capture. Returns its chunks and its size.

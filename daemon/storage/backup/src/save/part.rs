@@ -187,6 +187,24 @@ impl Part {
         outcome
     }
 
+    /// True if the kernel has failed to report a change of a followed file.
+    pub fn audit(&mut self) -> bool {
+        self.busy.values_mut().any(BusyFile::audit)
+    }
+
+    /// Discards what was captured with the kernel's help. The next pass looks at all files.
+    pub fn start_over_untraced(&mut self) {
+        self.follower.stop_tracing();
+        self.busy.values_mut().for_each(BusyFile::stop_tracing);
+        self.pending = Selection::all().clone();
+        self.captured = None;
+    }
+
+    #[cfg(test)]
+    pub fn withhold_reports(&mut self) -> bool {
+        self.busy.values_mut().any(BusyFile::withhold_reports)
+    }
+
     /// Writes the dirty pages of tracked files to the disk. A failure only makes the next capture longer.
     pub fn write_back(&self) {
         if self.busy.values().any(BusyFile::is_tracked) {
@@ -260,6 +278,7 @@ impl Part {
 
         let mut saved = opened.write_snapshot(snapshot, &self.saving, problems.to_vec(), totals)?;
         saved.rot.clone_from(&self.rot);
+        saved.is_traced = self.busy.values().any(BusyFile::is_tracked);
         Ok(saved)
     }
 }

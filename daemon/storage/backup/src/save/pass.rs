@@ -176,7 +176,14 @@ impl Pass<'_> {
                 self.totals.files += 1;
                 return Ok(Some(node));
             }
-            Some(content) => self.captured_file(content, size),
+            Some(content) => {
+                // Without a time of change, the next pass reads the file again. So a change that the patches
+                // lack does not live on in later backups.
+                if let Content::Patched(_) = content {
+                    node.meta.ctime = None;
+                }
+                self.captured_file(content, size)
+            }
             // A file that is selected by its name has changed, whatever its times say.
             None => match earlier.filter(|_| selection.is_whole) {
                 Some(earlier) => self.known_file(path, earlier, &node),
@@ -230,7 +237,7 @@ impl Pass<'_> {
         let chunks = earlier
             .content
             .as_ref()
-            .filter(|_| earlier.is_file() && stamp(earlier) == stamp(node))?;
+            .filter(|_| earlier.is_file() && earlier.meta.ctime.is_some() && stamp(earlier) == stamp(node))?;
         let are_stored = chunks.iter().all(|id| self.store.blobs.has(BlobType::Data, **id));
         are_stored.then(|| chunks.clone())
     }

@@ -20,6 +20,7 @@ mod rotten;
 pub(super) mod schedule;
 mod scope;
 pub(super) mod steps;
+mod tracing;
 mod unsaved;
 
 use super::{Failure, Next, Outcome, add_note, check_managers, opening, unfinished_restores};
@@ -232,6 +233,7 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step:
     }
     records::note_repository(draft, spec.place, &output.repository);
     rotten::hold(draft, operation, step, &output.rotten);
+    tracing::record(draft, &output);
     let BackupOutput {
         volumes, failures, ..
     } = output;

@@ -208,6 +208,7 @@ fn share(
     let reading = Reading {
         read_back: spec.nightly,
         accepted: draft.place_status(BackupPlace::First).accepted.0.clone(),
+        is_untraced: super::tracing::is_off(draft),
     };
     Save {
         volumes: spec.volumes.clone(),
