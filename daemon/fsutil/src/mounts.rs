@@ -17,6 +17,8 @@ struct Mount<'a> {
     /// The part of its file system that is mounted.
     root: &'a str,
     place: &'a str,
+    /// The path of its device, or a name.
+    source: &'a str,
     /// The options of its file system, which all its mounts share.
     options: &'a str,
 }
@@ -62,6 +64,7 @@ impl Mounts {
                 root: words.next()?,
                 place: words.next()?,
                 options: words.next_back().unwrap_or_default(),
+                source: words.next_back().unwrap_or_default(),
             })
         })
     }
@@ -84,6 +87,14 @@ impl Mounts {
     /// True if a device (`major:minor`) is mounted anywhere.
     pub fn has_device(&self, device: &str) -> bool {
         self.all().any(|mount| mount.device == device)
+    }
+
+    /// The device from which a path's file system was mounted. The path has no links.
+    pub fn source_of(&self, path: &Path) -> Option<PathBuf> {
+        let path = PathBuf::from(escaped(path));
+        let above = self.all().filter(|mount| path.starts_with(mount.place));
+        let source = above.max_by_key(|mount| mount.place.len())?.source;
+        source.starts_with("/dev/").then(|| source.into())
     }
 
     /// Finds the first mount in a folder: its place, as the table writes it.

@@ -133,12 +133,12 @@ fn saves(step: &Step) -> Result<BackupOutput, String> {
     let node = step.node.iter().filter(|node| **node != node_id(1));
     let volumes = node
         .map(|node| SavedVolume {
-            mounted: None,
             name: "db".to_owned(),
             node: node.clone(),
             snapshot: Some(format!("{:0>64}", &node.as_str()[1..])),
             files: 1,
             bytes: 1,
+            ..SavedVolume::default()
         })
         .collect();
     Ok(BackupOutput {
@@ -754,4 +754,24 @@ fn a_missed_write_ends_tracing_until_the_owner_has_switched_it_off_and_on() {
     assert_eq!(state(simulated), (false, true));
     switch(simulated, None);
     assert_eq!(state(simulated), (false, false));
+}
+
+#[test]
+fn files_on_the_disk_of_their_only_backup_are_reported() {
+    let simulated = &mut cluster(&[]);
+    for shared_disk in [Some(SharedDisk::Other), None] {
+        start(simulated, OperationSpec::Backup(Backup::default())).unwrap();
+        perform(simulated, |step| {
+            let mut output = saves(step)?;
+            output
+                .volumes
+                .iter_mut()
+                .for_each(|saved| saved.shared_disk = shared_disk);
+            Ok(output)
+        });
+        assert_eq!(
+            has_condition(simulated, ConditionKind::BackupSharesDisk),
+            shared_disk.is_some()
+        );
+    }
 }

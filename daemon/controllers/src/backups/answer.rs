@@ -3,7 +3,7 @@
 use backup::{Checked, Forgotten, Saved, Staged};
 use futures::StreamExt as _;
 use management::{BackupStep, Progress, SavedVolume, StagingPass, StepOutput};
-use model::{AppSnapshot, MountPoint, NodeId, Notice, RottenFiles, notice, size_in_words};
+use model::{AppSnapshot, MountPoint, NodeId, Notice, RottenFiles, SharedDisk, notice, size_in_words};
 use serde::Deserialize;
 use serde_json::Value;
 use server::Error;
@@ -29,6 +29,7 @@ struct Line {
     paused_seconds: Option<f64>,
     /// The user of an anonymous volume.
     mounted: Option<MountPoint>,
+    shared_disk: Option<SharedDisk>,
     #[serde(rename = "meeting")]
     barrier: Option<Barrier>,
 }
@@ -77,9 +78,11 @@ impl<'a> Answer<'a> {
                 Some(barrier) => return Ok(Some(barrier)),
                 None => {
                     let (mounted, known) = (line.mounted.clone(), self.output.backup.volumes.len());
+                    let shared_disk = line.shared_disk;
                     self.add(line, report)?;
                     if let Some(added) = self.output.backup.volumes.get_mut(known) {
                         added.mounted = mounted;
+                        added.shared_disk = shared_disk;
                     }
                 }
             }
@@ -99,7 +102,7 @@ impl<'a> Answer<'a> {
             snapshot,
             files,
             bytes,
-            mounted: None,
+            ..SavedVolume::default()
         });
     }
 

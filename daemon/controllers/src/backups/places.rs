@@ -21,6 +21,14 @@ pub(super) struct Repository {
 }
 
 impl Repository {
+    /// Its folder, if this board has it.
+    pub fn folder(&self) -> Option<&Path> {
+        match &self.place.way {
+            Way::Folder(folder) => Some(folder),
+            Way::Rest(..) | Way::S3(_) | Way::Sftp(_) => None,
+        }
+    }
+
     /// A job that does this work there.
     pub fn job(&self, work: Work) -> Job {
         Job {

@@ -11,13 +11,15 @@ use crate::volume_users::Users;
 use backup::job::Work;
 use backup::{RotSearch, Saving};
 use exec::local::ContainerList as _;
+use fsutil::backing::share_disk;
 use fsutil::threads::run_blocking;
 use management::backup_checkpoint::SavedGroup;
 use management::backup_groups::{Member, User, groups};
-use model::{OperationId, SnapshotTag};
+use model::{OperationId, SharedDisk, SnapshotTag};
 use serde_json::json;
 use server::Error;
 use server::backend::backups::BackupRequest;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// The time for a board that has just started to get its assignments.
@@ -29,6 +31,7 @@ pub(super) struct SavingVolumes {
     request: BackupRequest,
     repository: Repository,
     host: String,
+    state_dir: PathBuf,
     users: Users,
     barriers: Barriers,
     images: images::Images,
@@ -74,6 +77,7 @@ impl SavingVolumes {
             request,
             repository,
             host: backups.hostname().to_owned(),
+            state_dir: backups.cluster.node.config.state_dir.clone(),
             users: backups.users.clone(),
             barriers: backups.barriers.clone(),
             images: runtime.images().clone(),
@@ -131,6 +135,23 @@ impl SavingVolumes {
             checkpoint.remove().await;
         }
         Ok(())
+    }
+
+    /// The disk that a volume shares with the repository. An included folder must be mounted for its backup.
+    async fn shared_disk(&self, member: &Member) -> Option<SharedDisk> {
+        let repository = self.repository.folder()?.to_owned();
+        let (files, state_dir) = (member.folder.join("_data"), self.state_dir.clone());
+
+        let comparing = run_blocking(move || {
+            let is_system = share_disk(&state_dir, &repository);
+            let disk = if is_system {
+                SharedDisk::System
+            } else {
+                SharedDisk::Other
+            };
+            share_disk(&files, &repository).then_some(disk)
+        });
+        comparing.await.ok().flatten()
     }
 
     fn rot_search(&self, volume: &str) -> RotSearch {
@@ -196,8 +217,11 @@ impl SavingVolumes {
         }
         let pause = outcome.pause.map(|pause| pause.as_secs_f64());
         for (member, saved) in group.iter().zip(outcome.saved?) {
-            let line =
-                json!({ "id": member.name, "aux": saved, "pausedSeconds": pause, "mounted": member.mounted });
+            let shared_disk = self.shared_disk(member).await;
+            let line = json!({
+                "id": member.name, "aux": saved, "pausedSeconds": pause, "mounted": member.mounted,
+                "sharedDisk": shared_disk,
+            });
             lines.send(&line).await?;
             is_complete &= saved.problems.is_empty();
             reported.insert(member.name.clone(), line);

@@ -2,7 +2,9 @@
 
 use crate::places::AcceptedFile;
 use crate::{PutBack, Restore, Staging};
-use model::{AppSnapshot, BackupPlace, Hidden, MountPoint, NodeId, RottenFiles, ServiceId, SnapshotTag};
+use model::{
+    AppSnapshot, BackupPlace, Hidden, MountPoint, NodeId, RottenFiles, ServiceId, SharedDisk, SnapshotTag,
+};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::{BTreeMap, BTreeSet};
@@ -223,6 +225,8 @@ pub struct SavedVolume {
     pub bytes: u64,
     /// The user of an anonymous volume.
     pub mounted: Option<MountPoint>,
+    /// The disk that has both the volume and the repository.
+    pub shared_disk: Option<SharedDisk>,
 }
 
 /// How far a backup has come.

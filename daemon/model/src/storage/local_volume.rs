@@ -143,6 +143,19 @@ pub struct VolumeBackup {
     /// The ID of its repository; empty if an earlier release made it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub repository: String,
+    /// The disk that had both the files and the repository.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shared_disk: Option<SharedDisk>,
+}
+
+/// A disk that has both files and their backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub enum SharedDisk {
+    /// The board's own card or disk.
+    System,
+    /// Another disk.
+    Other,
 }
 
 impl LocalCopy {

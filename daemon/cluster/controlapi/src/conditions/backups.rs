@@ -7,7 +7,7 @@ use model::settings::BACKUP_TRACING;
 use model::settings::backup::{REPOSITORY, SCHEDULE, counted_from};
 use model::{
     BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, Notice, RemedyAction, Secret,
-    Subject, Timestamp, is_being_filled, notice,
+    Severity, SharedDisk, Subject, Timestamp, is_being_filled, notice,
 };
 use spec::Schedule;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub(super) fn conditions(cluster: &ClusterView) -> impl Iterator<Item = Conditio
         found.extend([
             of_schedule,
             of_damage(place, &status),
-            of_shared_disk(cluster, place, own),
+            of_data_disk(cluster, place, own).or_else(|| of_shared_disk(cluster, place)),
         ]);
     }
     found.push(of_missed_write(cluster));
@@ -83,8 +83,8 @@ fn of_other_cluster(status: &PlaceStatus) -> Option<Condition> {
     Some(Condition::new(ConditionKind::BackupOfOtherCluster, text).advise(advice))
 }
 
-/// The local volumes that are on the disk of a place, and have no backup at the other place.
-fn of_shared_disk(cluster: &ClusterView, place: BackupPlace, secret: &Secret) -> Option<Condition> {
+/// The local volumes that are on the data disk of a place, and have no backup at the other place.
+fn of_data_disk(cluster: &ClusterView, place: BackupPlace, secret: &Secret) -> Option<Condition> {
     let repository = REPOSITORY.get(&secret.spec)?;
     let disk = model::disk_of_path(&repository)?;
     let shares = |volume: &&Arc<LocalVolume>| {
@@ -110,6 +110,40 @@ fn of_shared_disk(cluster: &ClusterView, place: BackupPlace, secret: &Secret) ->
     ];
     let advice = "move them to another disk (bramble volume move), or add a second place (bramble backup init --second)";
     (!names.is_empty()).then(|| Condition::new(ConditionKind::BackupSharesDisk, text).advise(advice))
+}
+
+/// The volumes and folders that their boards have found on a place's disk, without a backup on another disk.
+fn of_shared_disk(cluster: &ClusterView, place: BackupPlace) -> Option<Condition> {
+    let at_risk = |volume: &Arc<LocalVolume>| {
+        let records = [&volume.last_backup, &volume.second_backup];
+        let disk = records[place as usize].as_ref()?.shared_disk?;
+        let is_safe = records.into_iter().flatten().any(|one| one.shared_disk.is_none());
+        // One warning is enough while both places are on that disk.
+        let is_told = !place.is_first() && volume.last_backup.is_some();
+        (!is_safe && !is_told).then(|| (volume.name.clone(), disk))
+    };
+    let (names, disks): (Vec<String>, Vec<SharedDisk>) =
+        cluster.view.local_volumes().filter_map(at_risk).unzip();
+    if names.is_empty() {
+        return None;
+    }
+
+    // The owner was warned when the repository was created on the board's own disk.
+    let severity = if disks.contains(&SharedDisk::Other) {
+        Severity::Warning
+    } else {
+        Severity::Hint
+    };
+    let text = notice![
+        "one disk has both these files and their only backups: ",
+        Notice::volumes(&names)
+    ];
+    let advice = "add a second place (bramble backup init --second), or move the files to another disk, and run bramble backup";
+    Some(
+        Condition::new(ConditionKind::BackupSharesDisk, text)
+            .advise(advice)
+            .with_severity(severity),
+    )
 }
 
 fn of_missed_write(cluster: &ClusterView) -> Option<Condition> {

@@ -199,7 +199,7 @@ kinds! {
     BackupLeftOut = "backup-left-out", Warning;
     /// An app writes to a folder or an external volume that backups don't save.
     DataNotSaved = "data-not-saved", Hint;
-    /// Volumes are on the disk that has their only backups.
+    /// Volumes or folders are on the disk that has their only backups.
     BackupSharesDisk = "backup-shares-disk", Warning;
     /// The place of backups has those of another cluster, and the schedule waits for a user's decision.
     BackupOfOtherCluster = "backup-of-other-cluster", Warning;

@@ -58,6 +58,11 @@ pub(super) struct RotCheck {
     found: Rot,
 }
 
+/// `rustic_core` has another version of the crate for times.
+fn to_model(time: Timestamp) -> model::Timestamp {
+    model::Timestamp::from_nanosecond(time.as_nanosecond()).unwrap_or_default()
+}
+
 /// True if a chunk is in the share of this day.
 fn is_due(chunk: &DataId, nights: u64, day: u64) -> bool {
     u64::from(chunk.as_u32()) % nights == day % nights
@@ -84,7 +89,7 @@ impl RotCheck {
             is_copy: false,
             found: Rot {
                 snapshot: parent.id.to_hex().to_string(),
-                time: parent.time.timestamp(),
+                time: to_model(parent.time.timestamp()),
                 files: RottenFiles::default(),
             },
         })
@@ -187,7 +192,7 @@ impl RotCheck {
 
         let file = RottenFile {
             path: format!("/{}", model::file_name_text(inner.as_os_str().as_bytes())),
-            modified: node.meta.mtime.unwrap_or_default(),
+            modified: node.meta.mtime.map(to_model).unwrap_or_default(),
         };
         if self.search.accepted.contains(&file) {
             return true;

@@ -88,6 +88,7 @@ pub(super) fn of_saved(draft: &Draft<'_>, place: BackupPlace, saved: &SavedVolum
         snapshot: saved.snapshot.clone()?,
         bytes: saved.bytes,
         repository: repository(draft, place).unwrap_or_default(),
+        shared_disk: saved.shared_disk,
     })
 }
 

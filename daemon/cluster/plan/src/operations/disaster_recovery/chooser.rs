@@ -217,6 +217,7 @@ impl<'a> Chooser<'a> {
                 snapshot: snapshot.id.clone(),
                 bytes: snapshot.size,
                 repository: self.input.repository.clone(),
+                shared_disk: None,
             },
             passed_over: held.map(|one| self.describe(one)).collect(),
             offer: notices

@@ -187,7 +187,7 @@ impl Home {
                     node: node.clone(),
                     snapshot: (!incomplete).then_some(id),
                     bytes: 1,
-                    mounted: None,
+                    ..SavedVolume::default()
                 });
             }
         }
