@@ -30,6 +30,8 @@ struct Line {
     /// The user of an anonymous volume.
     mounted: Option<MountPoint>,
     shared_disk: Option<SharedDisk>,
+    /// True if an unpaused program was writing during the last capture.
+    restless: bool,
     #[serde(rename = "meeting")]
     barrier: Option<Barrier>,
 }
@@ -153,6 +155,11 @@ impl<'a> Answer<'a> {
 
     fn add(&mut self, line: Line, report: impl Fn(Progress)) -> Result<(), Error> {
         let (board, id) = (self.board, &line.id);
+        if line.restless {
+            self.output.notes.push(format!(
+                "{board}: {id} kept changing and was not paused, so a database in this backup may be unusable"
+            ));
+        }
         match (line.error, line.aux) {
             (Some(error), _) if !id.is_empty() => {
                 self.add_volume(id, None, 0, 0);
@@ -337,6 +344,16 @@ mod tests {
         let snapshots: Vec<_> = backup.volumes.iter().map(|one| one.snapshot.as_deref()).collect();
         assert_eq!(snapshots, [Some("s1"), None, None]);
         assert_eq!(backup.failures.len(), 2);
+    }
+
+    #[tokio::test]
+    async fn a_volume_that_kept_changing_unpaused_is_complete_with_a_note() {
+        let lines = [json!({ "id": "db", "aux": { "Id": "s1" }, "restless": true })];
+        let save = BackupStep::Save(management::Save::default());
+        let output = output_of(save, &lines).await.unwrap();
+
+        assert!(output.notes[0].contains("db kept changing"), "{:?}", output.notes);
+        assert!(output.backup.volumes[0].snapshot.is_some());
     }
 
     #[tokio::test]

@@ -26,6 +26,8 @@ const MAX_PAUSE: Duration = Duration::from_secs(120);
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
 /// A container that starts during a pause is paused in the next. Changes that the job could not capture are uploaded in between.
 const MAX_PAUSES: usize = 3;
+/// The captures in a row that try to find a quiet moment of programs that are not paused.
+const MAX_LIVE_CAPTURES: usize = 10;
 const DIFFERENT_TIMES: &str = "the files in this backup are from different points in time";
 
 /// A job that saves volumes, and all that it is kept in step with.
@@ -39,6 +41,8 @@ pub(super) struct Moment<'a> {
     pub may_pause: bool,
     /// The reasons why the snapshots will be marked as incomplete.
     pub reasons: Vec<String>,
+    /// The snapshot paths of the volumes that unpaused programs have changed during the last capture.
+    pub restless: Vec<String>,
 }
 
 /// The outcome of a moment.
@@ -49,6 +53,8 @@ pub(super) struct Outcome {
     pub failed_hooks: Vec<String>,
     /// The longest pause.
     pub pause: Option<Duration>,
+    /// As in [`Moment`].
+    pub restless: Vec<String>,
 }
 
 impl Moment<'_> {
@@ -74,6 +80,7 @@ impl Moment<'_> {
             saved,
             failed_hooks,
             pause,
+            restless: self.restless,
         }
     }
 
@@ -151,11 +158,29 @@ impl Moment<'_> {
                 return Ok(false);
             }
 
+            self.restless.clear();
+            if !standing.changed.is_empty() {
+                let _: Standing = self.ask(&Order::Prepare).await?;
+                self.restless = self.capture(MAX_LIVE_CAPTURES).await?.changed;
+            }
+
             let audited: Standing = self.ask(&Order::Audit).await?;
             if audited.changed.is_empty() {
                 return Ok(true);
             }
         }
+    }
+
+    /// Captures the last changes, up to so many times, until no file has changed meanwhile.
+    async fn capture(&mut self, attempts: usize) -> Result<Standing, String> {
+        let mut standing: Standing = self.ask(&Order::ReadPaused).await?;
+        for _ in 1..attempts {
+            if standing.changed.is_empty() || standing.obstacle.is_some() {
+                break;
+            }
+            standing = self.ask(&Order::ReadPaused).await?;
+        }
+        Ok(standing)
     }
 
     /// The pass with paused writers, and the time for which they were paused. Also if there is none: a writer may have ended during the pass before.
@@ -165,8 +190,12 @@ impl Moment<'_> {
         let has_writers = !writers.to_pause.is_empty();
         let paused = Paused::begin(self.users, writers.to_pause).await?;
 
+        // Paused containers must not wait for a quiet moment of the others.
+        let is_live = !has_writers && !writers.live_volumes.is_empty();
+        let attempts = if is_live { MAX_LIVE_CAPTURES } else { 1 };
+
         let begun = Instant::now();
-        let mut pass = Box::pin(self.pass_at_moment(&writers.live_volumes));
+        let mut pass = Box::pin(self.pass_at_moment(&writers.live_volumes, attempts));
         let in_time = timeout(MAX_PAUSE, &mut pass).await;
         paused.resume().await;
         let took = begun.elapsed();
@@ -178,7 +207,11 @@ impl Moment<'_> {
         Ok((standing?, has_writers.then_some(took)))
     }
 
-    async fn pass_at_moment(&mut self, live_volumes: &BTreeSet<String>) -> Result<Standing, String> {
+    async fn pass_at_moment(
+        &mut self,
+        live_volumes: &BTreeSet<String>,
+        attempts: usize,
+    ) -> Result<Standing, String> {
         let Ok(passed) = timeout(BARRIER_TIMEOUT, self.barrier(false)).await else {
             return Ok(Standing {
                 changed: self.volumes.to_vec(),
@@ -186,10 +219,11 @@ impl Moment<'_> {
             });
         };
         passed?;
-        let mut standing: Standing = self.ask(&Order::ReadPaused).await?;
-        standing
-            .changed
-            .retain(|path| model::data_name(path).is_none_or(|name| !live_volumes.contains(name)));
+
+        let mut standing = self.capture(attempts).await?;
+        let is_live =
+            |path: &mut String| model::data_name(path).is_some_and(|name| live_volumes.contains(name));
+        self.restless = standing.changed.extract_if(.., is_live).collect();
         Ok(standing)
     }
 

@@ -204,6 +204,7 @@ impl SavingVolumes {
             lines,
             volumes: names,
             may_pause: request.pause,
+            restless: Vec::new(),
             reasons: Vec::from_iter(
                 is_partial.then(|| "another volume of its app can't be saved at the same moment".to_owned()),
             ),
@@ -218,9 +219,10 @@ impl SavingVolumes {
         let pause = outcome.pause.map(|pause| pause.as_secs_f64());
         for (member, saved) in group.iter().zip(outcome.saved?) {
             let shared_disk = self.shared_disk(member).await;
+            let is_restless = outcome.restless.contains(&model::snapshot_path(&member.name));
             let line = json!({
                 "id": member.name, "aux": saved, "pausedSeconds": pause, "mounted": member.mounted,
-                "sharedDisk": shared_disk,
+                "sharedDisk": shared_disk, "restless": is_restless,
             });
             lines.send(&line).await?;
             is_complete &= saved.problems.is_empty();

@@ -12,6 +12,7 @@ mod busy_file;
 mod capture;
 mod catalog;
 mod chunker;
+mod clock;
 mod packer;
 mod part;
 mod pass;

@@ -2,6 +2,7 @@
 
 use super::busy_file::{BusyFile, BusyFiles, Follower};
 use super::capture::{Capture, Captured};
+use super::clock::ClockReading;
 use super::pass::Pass;
 use super::rot::{Rot, RotCheck};
 use super::spool::{MemoryUse, NotCaptured, Spool};
@@ -32,6 +33,10 @@ pub(crate) struct Part {
     follower: Rc<Follower>,
     busy: BusyFiles,
     begun: Timestamp,
+    /// The clocks at the last sync.
+    clock: ClockReading,
+    /// True if the clock was set back before that sync, and no search for changes has followed.
+    was_set_back: bool,
     snapshot: SnapshotFile,
     parent_tree: Option<TreeId>,
     tree: Option<TreeId>,
@@ -61,6 +66,8 @@ impl Part {
         let problems = Problems::default();
         let watch = Watch::new(&saving.folder, &saving.entries, &saving.excluded);
         Ok(Self {
+            clock: ClockReading::now(),
+            was_set_back: false,
             identity: identity(&saving),
             source: Source::new(&saving.folder, &saving.entries, problems.clone())?
                 .for_backup(&watch, &saving.excluded),
@@ -205,6 +212,13 @@ impl Part {
         self.busy.values_mut().any(BusyFile::withhold_reports)
     }
 
+    /// Has the effect of setting the clock back.
+    #[cfg(test)]
+    pub fn set_clock_back(&mut self, step: rustic_core::jiff::SignedDuration) {
+        self.clock.wall += step;
+        self.source.synced += step;
+    }
+
     /// Writes the dirty pages of tracked files to the disk. A failure only makes the next capture longer.
     pub fn write_back(&self) {
         if self.busy.values().any(BusyFile::is_tracked) {
@@ -219,6 +233,9 @@ impl Part {
 
     /// Syncs the folder, and returns the time of the sync before.
     pub fn sync(&mut self) -> Timestamp {
+        let earlier = std::mem::replace(&mut self.clock, ClockReading::now());
+        self.was_set_back |= earlier.was_set_back();
+
         let before = self.source.synced;
         if let Err(error) = self.source.sync() {
             self.problems
@@ -231,6 +248,11 @@ impl Part {
     pub fn take_changes(&mut self, open: &HashSet<u64>, since: Timestamp) -> (Selection, Timestamp) {
         self.snapshot.time = Zoned::now();
         self.source.begun = Timestamp::now();
+        // A pass over all files compares their times for equality, which needs no steady clock.
+        if take(&mut self.was_set_back) || self.clock.was_set_back() {
+            self.watch.reset();
+            return (Selection::all().clone(), self.source.begun);
+        }
         if let Changes::Known(selection) = self.watch.take(open, since) {
             return (selection, self.source.begun);
         }
@@ -246,6 +268,9 @@ impl Part {
 
     /// True if the folder may not be as it was at `since`, before the `taken` changes were found and read.
     pub fn has_changed(&self, taken: &Selection, open: &HashSet<u64>, since: Timestamp) -> bool {
+        if self.clock.was_set_back() {
+            return true;
+        }
         match self.watch.peek(open, since) {
             Changes::Known(selection) => !selection.is_empty(),
             // The other entries were still unchanged after `since`.

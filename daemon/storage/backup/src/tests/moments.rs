@@ -67,6 +67,15 @@ fn later_passes_bring_every_kind_of_change() {
 /// As LMDB and Prometheus write.
 #[test]
 fn writes_through_a_mapping_are_found() {
+    check_mapped_writes(|_| ());
+}
+
+#[test]
+fn writes_through_a_mapping_are_found_after_the_clock_is_set_back() {
+    check_mapped_writes(|moment| moment.part().set_clock_back(SignedDuration::from_hours(1)));
+}
+
+fn check_mapped_writes(before_pause: impl FnOnce(&mut Moment)) {
     if verdict::skip_without(&[("python3", "python3")]) {
         return;
     }
@@ -89,8 +98,12 @@ fn writes_through_a_mapping_are_found() {
     let mut moment = begin(&board);
     write("2");
     moment.catch_up().unwrap();
+    before_pause(&mut moment);
     write("3");
-    moment.read_paused();
+    if !moment.read_paused().is_empty() {
+        moment.catch_up().unwrap();
+        moment.read_paused();
+    }
     check_moment(&board, moment, || write("4"));
     drop(writer.stdin.take());
     writer.wait().unwrap();
