@@ -154,8 +154,22 @@ impl App {
         found
     }
 
+    /// Its unfinished restore, if a damaged backup is the cause.
+    pub fn damaged_restore(&self) -> Option<&crate::RestoreApp> {
+        let restore = self.unfinished_restore.as_ref();
+        restore.filter(|restore| !restore.damaged.is_empty())
+    }
+
     /// The ways out of an unfinished restore.
     pub fn restore_advice(&self) -> String {
+        if self.damaged_restore().is_some() {
+            return format!(
+                "\"bramble restore --app {0}\" takes the backup at the other place, or with --snapshot ID an \
+                 earlier backup. \"bramble app start {0} --mixed\" starts the app without the lost files",
+                self.name
+            );
+        }
+
         format!(
             "\"bramble restore --app {0}\" repeats the restore, \"bramble app start {0} --mixed\" starts the app on its volumes as they are",
             self.name

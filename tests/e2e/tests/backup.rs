@@ -202,7 +202,10 @@ fn damage_is_named_and_healed(lab: &Lab, board: &Board, folder: &Path, key: &str
         "album",
         "for photo in /data/*; do mv $photo $photo.jpg; done",
     )?;
-    contains(&restore(&["--replace"]).fails()?, "the volume stays as it is")?;
+    contains(
+        &restore(&["--replace"]).fails()?,
+        "is damaged, so nothing is replaced",
+    )?;
     let partial = restore(&["--as", "rest"]);
     assert_eq!(partial.code, Some(3), "{}", partial.stderr);
     page::picture_of_operation(lab, board, "operation-incomplete")?;

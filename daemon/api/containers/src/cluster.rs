@@ -24,6 +24,9 @@ pub struct ClusterContainer {
     pub node: Arc<Node>,
     /// True if that is this board.
     pub here: bool,
+    /// The reason why it must not start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_refusal: Option<String>,
 }
 
 /// The managers' store.
@@ -154,6 +157,7 @@ mod tests {
                 standalone: Standalone::default(),
                 node: Arc::default(),
                 here: false,
+                start_refusal: None,
             }
         };
         let all = || vec![container("abc1", "web"), container("abd2", "abc")];

@@ -135,6 +135,7 @@ impl Cluster for Fake {
                 standalone: standalone.clone(),
                 node: node.clone(),
                 here: false,
+                start_refusal: None,
             }
         };
         let others = (0..self.others).map(|number| (format!("def{number}"), format!("other-{number}")));

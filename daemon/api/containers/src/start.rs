@@ -19,14 +19,28 @@ const ADDRESS_TIMEOUT: Duration = Duration::from_secs(10);
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Containers {
-    /// Checks that a container can have its networks, its published ports and its addresses.
+    /// Checks that a container can have its data, its networks, its published ports and its addresses.
     ///
     /// # Errors
-    /// As Docker's: 404 if a network was removed, 500 if a port is taken, 403 if an address is.
+    /// As Docker's: 404 if a network was removed, 500 if a port is taken, 403 if an address is. 409 if a restore has
+    /// left its data incomplete.
     pub async fn check_start(&self, id: &str) -> Result<(), Error> {
+        self.check_data(id).await?;
         self.check_networks(id).await?;
         self.check_ports(id).await?;
         self.check_addresses(id).await
+    }
+
+    async fn check_data(&self, id: &str) -> Result<(), Error> {
+        let until = Instant::now() + CHANGE_TIMEOUT;
+        while let Some(refusal) = self.find(id).await?.and_then(|own| own.start_refusal) {
+            if Instant::now() >= until {
+                return Err(Error::Conflict(refusal));
+            }
+            // The owner may have accepted the data a moment ago.
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+        Ok(())
     }
 
     async fn check_networks(&self, id: &str) -> Result<(), Error> {
@@ -201,6 +215,7 @@ mod tests {
             standalone: Standalone::default(),
             node: Default::default(),
             here: true,
+            start_refusal: None,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use management::{App, AppWish, OperationSpec};
 use model::errdefs::Error;
-use model::{AppSnapshot, Meta, ServiceId, Timestamp};
+use model::{AppSnapshot, Meta, ServiceId, Task, Timestamp};
 use state::{Format, Transaction, View};
 
 /// Changes the spec of an app that has services. A no-op if the spec has that wish.
@@ -56,6 +56,21 @@ pub fn wish(view: &View, name: &str, wish: AppWish, now: Timestamp) -> Result<Tr
         };
     }
     Ok(transaction)
+}
+
+/// The reason why a standalone container must not start: it mounts the data of an app whose restore has met
+/// a damaged backup.
+pub fn container_refusal(view: &View, task: &Task) -> Option<String> {
+    let is_mounted = |name: &String| {
+        task.spec.mounts_volume(name)
+            || spec::data_mounts(task).any(|mount| model::data_overlaps(name, &mount.name))
+    };
+    let is_cause = |app: &App| {
+        app.damaged_restore()
+            .is_some_and(|mark| mark.volumes.iter().any(is_mounted))
+    };
+
+    view.apps().find(|app| is_cause(app))?.start_refusal()
 }
 
 /// Refuses a start while a one-off container has the app's data for itself.

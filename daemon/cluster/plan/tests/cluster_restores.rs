@@ -2,7 +2,7 @@
 
 use crate::owner::home::{Home, SERVICES};
 use crate::simulated::{node_id, spec};
-use bramble_plan::{RecoveryInput, RecoveryWay, RestoringBoard, complete_recovery};
+use bramble_plan::{RecoveryWay, RestoringBoard};
 use controlapi::apps::protected_snapshots;
 use management::*;
 use model::*;
@@ -24,13 +24,7 @@ fn assert_notes(home: &Home, id: &OperationId, parts: &[&str]) {
 
 /// Types the command again, on the running cluster.
 fn repeat(home: &mut Home) -> OperationId {
-    let input = RecoveryInput {
-        snapshots: home.listing.clone(),
-        ..RecoveryInput::default()
-    };
-    let one = &mut home.simulated;
-    let spec = complete_recovery(&one.view, &one.reports, input, one.now, &mut one.rng).unwrap();
-    home.start(&OperationSpec::RestoreCluster(spec)).unwrap()
+    home.repeat_recovery(home.listing.len())
 }
 
 /// Adds the snapshot of an anonymous volume to the last moment. It takes the ID and the files of the oldest snapshot.
@@ -148,6 +142,108 @@ fn a_repetition_restores_only_what_is_missing_and_of_the_same_moment() {
     home.follow(&id).unwrap();
     assert_notes(home, &id, &["Nothing is missing."]);
     assert!(home.restored.is_empty());
+}
+
+#[test]
+fn a_container_waits_for_its_included_folder() {
+    let home = &mut Home::new(1, Some(1));
+    let words = [
+        "image=ok",
+        "mount=/photos",
+        "include=/mnt/photos",
+        "constraint=node.hostname==board-1",
+    ];
+    spec::run(&mut home.simulated, "album", &words);
+    home.pass(5);
+    home.back_up_all();
+
+    home.unreadable = Some("/photos");
+    let id = home.burn_down(NEW_BOARDS);
+    home.follow(&id).unwrap_err();
+    assert_notes(
+        home,
+        &id,
+        &["container album, which waits for the folder /photos"],
+    );
+    assert!(home.is_told("album is not back"), "{:?}", home.conditions());
+
+    home.unreadable = None;
+    let id = repeat(home);
+    home.follow(&id).unwrap();
+    assert_notes(home, &id, &["/photos is restored"]);
+    assert!(!home.is_told("restore-unfinished"));
+    assert_eq!(home.simulated.view.nodes().count(), 2);
+}
+
+/// A cluster whose restore has lost a file of `rows`, and the number of the snapshots before the damaged one.
+fn restored_with_damage() -> (Home, usize) {
+    let mut home = Home::new(1, Some(1));
+    let words = ["image=ok", "mount=rows", "constraint=node.hostname==board-1"];
+    spec::run(&mut home.simulated, "diary", &words);
+    home.pass(5);
+    home.back_up_all();
+    let intact = home.listing.len();
+    home.back_up_all();
+    home.rot("rows");
+
+    let id = home.burn_down(NEW_BOARDS);
+    home.follow(&id).unwrap_err();
+    home.pass(30);
+    assert!(!home.uses_data());
+    assert!(home.is_told("files are missing from rows") && home.is_told("backup-damaged"));
+    assert!(is_container_refused(&home));
+
+    home.restored.clear();
+    (home, intact)
+}
+
+fn is_container_refused(home: &Home) -> bool {
+    let view = &home.simulated.view;
+    let container = view.service_named("diary").unwrap();
+    let task = view.tasks_of_service(&container.id).next().unwrap();
+    controlapi::apps::container_refusal(view, task).is_some()
+}
+
+#[test]
+fn an_app_with_a_damaged_backup_waits_until_a_repetition_brings_an_intact_moment() {
+    let (mut home, intact) = restored_with_damage();
+    let id = repeat(&mut home);
+    assert!(home.follow(&id).unwrap_err().starts_with("incomplete"));
+    assert!(!home.uses_data() && home.restored.is_empty());
+
+    let id = home.repeat_recovery(intact);
+    home.follow(&id).unwrap();
+    home.until_running();
+    assert!(!home.is_mixed() && !home.is_told("restore-unfinished") && !is_container_refused(&home));
+}
+
+#[test]
+fn a_repetition_leaves_damaged_data_alone_that_the_owner_has_accepted() {
+    let (mut home, intact) = restored_with_damage();
+    home.lacking_files.clear();
+    for app in ["shop", "diary"] {
+        let one = &mut home.simulated;
+        let accepted = controlapi::apps::wish(&one.view, app, AppWish::StartMixed, one.now).unwrap();
+        one.commit(&accepted);
+    }
+    home.until_running();
+    assert!(!is_container_refused(&home));
+
+    let id = home.repeat_recovery(intact);
+    home.follow(&id).unwrap();
+    assert!(home.restored.is_empty());
+}
+
+#[test]
+fn an_app_restore_that_meets_damage_replaces_nothing_and_warns() {
+    let home = &mut Home::new(1, Some(1));
+    home.back_up();
+    home.rot("rows");
+
+    let error = home.carry_out(&home.last_restore().unwrap()).unwrap_err();
+    assert!(error.contains("the backup of rows is damaged"), "{error}");
+    home.until_running();
+    assert!(home.restored.is_empty() && home.is_told("backup-damaged"));
 }
 
 #[test]

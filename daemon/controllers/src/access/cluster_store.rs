@@ -37,6 +37,7 @@ fn containers_in(seen: &ClusterView, me: &str, wanted: Option<&str>) -> Vec<Clus
             task: seen.task(task),
             standalone: standalone.clone(),
             here,
+            start_refusal: controlapi::apps::container_refusal(&seen.view, task),
             node: node.clone(),
         })
     };

@@ -248,6 +248,9 @@ impl<'a> Answer<'a> {
                     notes.push(amounts(id, &staged));
                     notes.extend(shortfalls(&staged).map(|note| format!("{id}: {note}")));
                 }
+                if !staged.restored.lost.is_empty() {
+                    backup.damaged.push(id.to_owned());
+                }
                 let lost = staged.restored.lost.iter();
                 backup.failures.extend(lost.map(|path| format!("{id}: {path}")));
             }

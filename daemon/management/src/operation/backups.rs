@@ -189,7 +189,7 @@ pub struct BackupOutput {
     pub repository: String,
     /// What was not saved, is damaged, or was not restored.
     pub failures: Vec<String>,
-    /// Of a check: the volumes whose last backup has lost files.
+    /// The volumes whose backup has lost files: their last backup for a check, the staged one for a restore.
     pub damaged: Vec<String>,
     /// Of a check: true if it has read only a share of the data.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

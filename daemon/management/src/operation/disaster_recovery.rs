@@ -78,6 +78,12 @@ pub struct Recovery {
     pub failed_images: Vec<LostImage>,
     /// The copies of volumes to restore, in order.
     pub volumes: Vec<LostVolume>,
+    /// The volumes that are back so far.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub restored: Vec<LostVolume>,
+    /// The restores of apps that lack files, as an earlier restore has met a damaged backup.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub repairs: Vec<crate::RestoreApp>,
     /// The apps that wait for their data.
     pub apps: Vec<String>,
     /// The other apps that need their new boards. They are not started.
@@ -98,6 +104,7 @@ impl Recovery {
     /// True if nothing is left to restore.
     pub fn is_done(&self) -> bool {
         self.volumes.is_empty()
+            && self.repairs.is_empty()
             && self.images.is_empty()
             && self.containers.is_empty()
             && self.boards.is_empty()
@@ -110,7 +117,9 @@ impl Recovery {
 
     /// Tells the user of a running cluster what a restore does.
     pub fn summary(&self) -> Vec<String> {
-        let volumes = self.volumes.iter().map(|one| format!("volume {}", one.name));
+        let repaired = self.repairs.iter().flat_map(|repair| &repair.volumes);
+        let volumes = self.volumes.iter().map(|one| &one.name).chain(repaired);
+        let volumes = volumes.map(|name| format!("volume {name}"));
         let images = self.images.iter().map(|one| format!("image {}", one.name));
         let started = (!self.containers.is_empty()).then(|| "containers that were not started".to_owned());
         let all = Vec::from_iter(volumes.chain(images).chain(started));
@@ -147,6 +156,9 @@ pub struct OldBoard {
     pub is_replaced: bool,
     /// The services that were bound to it, each with the board that stands in until a new board has that name.
     pub services: Vec<(ServiceId, NodeId)>,
+    /// Its standalone containers that are not back, each with the volume or folder that it waits for.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<(ServiceId, String)>,
 }
 
 /// An image that had a user's name.
@@ -192,6 +204,18 @@ pub struct LostVolume {
 }
 
 impl LostVolume {
+    /// Its snapshot, as the restore of an app names it.
+    pub fn as_snapshot(&self) -> AppSnapshot {
+        AppSnapshot {
+            volume: self.name.clone(),
+            node: self.to.as_ref().unwrap_or(&self.from).clone(),
+            snapshot: self.backup.snapshot.clone(),
+            time: self.backup.time,
+            source: self.source.clone(),
+            mounted: None,
+        }
+    }
+
     /// True if its backup counts as the last backup of the volume with its name.
     pub fn is_recorded(&self) -> bool {
         !self.is_twin && self.source.is_none()

@@ -45,6 +45,9 @@ pub struct RestoreApp {
     /// Newer snapshots of these volumes that are not restored, as they are incomplete. They are kept from then on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passed_over: Vec<AppSnapshot>,
+    /// Of an app's unfinished restore: the volumes that lack files, as their backups are damaged.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub damaged: Vec<String>,
 }
 
 /// How far an [`UpdateApp`] or a [`RestoreApp`] has come.

@@ -48,9 +48,9 @@ pub struct PlaceStatus {
     /// The time of another cluster's last backup there, as its snapshot states it. Scheduled backups wait until
     /// a user decides that this cluster's backups go there too.
     pub foreign_backup: Option<String>,
-    /// The damage that the last check has found.
+    /// The damage that the last check, or a later restore, has found.
     pub damage: Option<String>,
-    /// True if that damage could not be repaired.
+    /// True if that damage is not repaired.
     pub is_unrepaired: bool,
     /// True if the server refused to delete when it was last asked.
     pub is_append_only: bool,

@@ -70,6 +70,7 @@ impl Containers {
             task: Task::clone(&task),
             standalone: Standalone::default(),
             here: self.cluster.is_me(&node),
+            start_refusal: None,
             node: Arc::new(node),
         }))
     }

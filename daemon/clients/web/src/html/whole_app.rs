@@ -74,6 +74,11 @@ fn restored_date(view: &View<'_>, status: &AppStatus) -> String {
 }
 
 fn mixture(view: &View<'_>, status: &AppStatus) -> String {
+    if status.app.damaged_restore().is_some() {
+        return "The backup was damaged, so files are missing. The app may fail, or begin anew without them."
+            .to_owned();
+    }
+
     format!(
         "Some volumes may have the data of {}, and others newer data. The app may fail on that mixture.",
         restored_date(view, status)

@@ -12,6 +12,7 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
         .filter_map(|app| unfinished_restore(cluster, app));
     failed
         .chain(unfinished)
+        .chain(waiting_containers(cluster))
         .chain(
             cluster
                 .view
@@ -65,11 +66,18 @@ fn unfinished_restore(cluster: &ClusterView, app: &App) -> Option<Condition> {
     {
         return None;
     }
-    let message = notice![
-        "its restore ended halfway, so it does not start: ",
-        Notice::volumes(&restore.volumes),
-        " may be of different moments"
-    ];
+    let message = if restore.damaged.is_empty() {
+        notice![
+            "its restore ended halfway, so it does not start: ",
+            Notice::volumes(&restore.volumes),
+            " may be of different moments"
+        ]
+    } else {
+        notice![
+            "its backup is damaged, so it does not start: files are missing from ",
+            Notice::volumes(&restore.damaged)
+        ]
+    };
     let condition = Condition::new(ConditionKind::RestoreUnfinished, message).about(Subject::new(
         SubjectKind::App,
         name,
@@ -80,6 +88,31 @@ fn unfinished_restore(cluster: &ClusterView, app: &App) -> Option<Condition> {
             .advise(app.restore_advice())
             .offer(model::RemedyAction::RepeatRestore, name),
     )
+}
+
+/// The standalone containers that the restore of a cluster has left on their lost boards.
+fn waiting_containers(cluster: &ClusterView) -> impl Iterator<Item = Condition> {
+    let view = &cluster.view;
+    let ended = view.operations().filter(|one| one.status.state.has_ended());
+    let boards = ended
+        .flat_map(|one| &one.status.recovery)
+        .flat_map(|recovery| &recovery.boards);
+
+    boards.flat_map(|old| &old.waiting).filter_map(|(id, data)| {
+        let container = view.service(id)?;
+        let message = notice![
+            Notice::member(&container.spec.name),
+            " is not back, as the restore of the cluster has not brought ",
+            Notice::data(data)
+        ];
+        let advice = format!(
+            "repeat bramble restore --cluster. Before that, \"bramble volume use {data} BOARD\" takes the files \
+             that a board has, and \"bramble volume start-empty {data}\" continues without the files"
+        );
+
+        let subject = Subject::new(SubjectKind::App, container.app(), "");
+        Some(Condition::new(ConditionKind::RestoreUnfinished, message).about(subject).advise(advice))
+    })
 }
 
 fn failed_rehearsal(app: &App) -> Option<Condition> {

@@ -168,12 +168,12 @@ fn of_damage(place: BackupPlace, status: &PlaceStatus) -> Option<Condition> {
     let damage = status.damage.as_ref()?;
     let condition = Condition::new(
         ConditionKind::BackupDamaged,
-        format!("the last check{} found damage: {damage}", place.suffix()),
+        format!("the backups{} are damaged: {damage}", place.suffix()),
     );
     Some(condition.advise(match status.is_unrepaired {
         true => {
-            "the repair failed, so new backups may lack files too: allow deleting if the server is append-only, run bramble backup \
-             check, then bramble backup"
+            "new backups may lack files too until the damage is repaired: run bramble backup check, then bramble \
+             backup. An append-only server has to allow deleting for the repair"
         }
         false => "run bramble backup, then bramble backup check; replace the disk if the damage recurs",
     }))

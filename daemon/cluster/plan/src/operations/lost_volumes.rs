@@ -158,7 +158,10 @@ pub(super) fn next(
         (_, None) => Next::Wait,
         (Phase::Creating, Some(_)) => Next::Phase(Phase::Opening, None),
         (_, Some(output)) => {
-            restores::note_damage(operation, &spec.volume, &output.backup);
+            if !output.backup.failures.is_empty() {
+                restores::damage::note_incomplete(draft, operation, &spec.volume);
+                restores::damage::hold_users(draft, spec.place, &spec.volume, &spec.snapshot);
+            }
             Next::Phase(Phase::Closing, None)
         }
     })

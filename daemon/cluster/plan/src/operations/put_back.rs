@@ -38,7 +38,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &PutBack) -> Result<Notice, String>
 }
 
 pub(super) fn next(
-    draft: &Draft<'_>,
+    draft: &mut Draft<'_>,
     operation: &mut Operation,
     spec: PutBack,
     outcome: Option<Outcome>,
@@ -58,6 +58,7 @@ pub(super) fn next(
         return Ok(Next::Wait);
     };
     if !output.backup.failures.is_empty() {
+        super::restores::damage::report(draft, spec.place, std::slice::from_ref(&spec.volume));
         let message = "some files are not back, because the backup is damaged: try another backup";
         Failure::new(FailureKind::MissingData, message.to_owned()).record(&mut operation.status);
     }

@@ -26,8 +26,9 @@ pub(super) fn plan(chooser: &Chooser<'_>, name: &str) -> Result<RestorePlan, Unp
 
     // Asking for the second place is a choice of another backup, unless the restore was from there.
     let id = chooser.wanted_id();
-    let place = chooser.wish.place;
+    let place = intact_place(chooser, app);
     if let Some(unfinished) = &app.app.unfinished_restore
+        && unfinished.damaged.is_empty()
         && id.is_none()
         && (place.is_first() || place == unfinished.place)
     {
@@ -75,6 +76,11 @@ pub(super) fn plan(chooser: &Chooser<'_>, name: &str) -> Result<RestorePlan, Unp
     notices.extend(gaps.into_iter().map(gap_notice));
     notices.extend(passed_over::notices(&moment.passed_over));
     notices.extend(found.notices);
+    if found.place != chooser.wish.place && found.place == place {
+        let text =
+            "The backup is from the second place, as the last restore found damage at the first place.";
+        notices.push(RestoreNotice::new(RestoreNoticeKind::OtherPlace, text));
+    }
     if id.is_none() && found.place.is_first() {
         notices.extend(newer_at_second_place(app));
     }
@@ -95,6 +101,19 @@ pub(super) fn plan(chooser: &Chooser<'_>, name: &str) -> Result<RestorePlan, Unp
         is_partial,
         notices,
     })
+}
+
+/// The place of the wish, or the second place if the app waits because of damage at the first.
+fn intact_place(chooser: &Chooser<'_>, app: &AppStatus) -> BackupPlace {
+    let is_first_damaged = app
+        .app
+        .damaged_restore()
+        .is_some_and(|mark| mark.place.is_first());
+    let has_second = chooser.input.places.contains(&BackupPlace::Second);
+    if is_first_damaged && has_second && chooser.wanted_id().is_none() {
+        return BackupPlace::Second;
+    }
+    chooser.wish.place
 }
 
 /// Repeats an unfinished restore.

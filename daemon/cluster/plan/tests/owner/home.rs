@@ -58,6 +58,10 @@ pub struct Home {
     pub restored: Vec<Snapshot>,
     /// The volume whose restore fails.
     pub unreadable: Option<&'static str>,
+    /// The snapshots that have lost a file, which no check has found yet.
+    pub rotten: BTreeSet<String>,
+    /// The volumes that lack such a file. No program may run on them.
+    pub lacking_files: BTreeSet<String>,
     /// The anonymous volumes that the boards have.
     pub anonymous: Vec<SavedVolume>,
     pub jobs: Jobs,
@@ -117,6 +121,8 @@ impl Home {
             migrated: BTreeSet::new(),
             restored: Vec::new(),
             unreadable: None,
+            rotten: BTreeSet::new(),
+            lacking_files: BTreeSet::new(),
             anonymous: Vec::new(),
             jobs: Jobs::default(),
             memory,
@@ -182,6 +188,12 @@ impl Home {
         self.note_swaps();
         if self.uses_data() {
             self.idle_step = None;
+        }
+        for name in &self.lacking_files {
+            let user = self
+                .running_tasks()
+                .find(|task| !task.is_standalone() && task.spec.mounts_volume(name));
+            assert!(user.is_none(), "a program runs on {name}, which lacks files");
         }
         // A task of a bad release runs only up to the next statement.
         self.judge(None);

@@ -406,12 +406,27 @@ fn rehearse(home: &mut Home, _: &mut StdRng) {
     assert_eq!(home.simulated.view.services().count(), home::SERVICES.len());
 }
 
-fn lose_all(home: &mut Home, _: &mut StdRng) {
+/// The last backup of one volume may be damaged. The owner then repeats the restore with the backup before.
+fn lose_all(home: &mut Home, rng: &mut StdRng) {
     home.back_up_all();
+    let intact = home.listing.len();
+    let is_damaged = rng.random();
+    if is_damaged {
+        home.back_up_all();
+        home.rot(home::VOLUMES.choose(rng).unwrap());
+    }
+
     home.restored.clear();
     let first = home.simulated.boards()[0];
     let next = home.simulated.boards().iter().max().unwrap() + 1;
-    let id = home.burn_down([&format!("board-{first}"), &format!("board-{next}")]);
+    let mut id = home.burn_down([&format!("board-{first}"), &format!("board-{next}")]);
+    if is_damaged {
+        home.follow(&id).unwrap_err();
+        home.pass(20);
+        assert!(!home.uses_data() && home.is_told("restore-unfinished"));
+        home.restored.clear();
+        id = home.repeat_recovery(intact);
+    }
     home.follow(&id).unwrap();
     home.check_one_moment();
     assert_eq!(home.simulated.view.nodes().count(), 2);

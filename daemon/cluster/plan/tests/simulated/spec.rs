@@ -63,6 +63,14 @@ pub fn write(spec: &mut ServiceSpec, words: &[&str]) {
                 let container = template.container_spec.get_or_insert_default();
                 container.mounts.get_or_insert_default().push(mount);
             }
+            "include" => {
+                let labels = template
+                    .container_spec
+                    .get_or_insert_default()
+                    .labels
+                    .get_or_insert_default();
+                labels.insert(spec::INCLUDE_LABEL.to_owned(), value.to_owned());
+            }
             "force" => template.force_update += 1,
             "restart" => {
                 let condition = serde_json::from_value(value.into()).expect("a condition");

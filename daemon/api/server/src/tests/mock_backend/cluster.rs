@@ -72,6 +72,7 @@ impl containers::Cluster for MockBackend {
             standalone: Standalone::default(),
             node: there.into(),
             here: false,
+            start_refusal: None,
         }])
     }
     fn asks_leader(&self) -> bool {

@@ -1,13 +1,14 @@
 //! The new boards that take the places of a restored cluster's old ones.
 
 use crate::apps::data::is_gone;
+use crate::apps::scope;
 use crate::board_constraints::{self, names, retarget_service};
 use crate::constraint_enforcer::can_hold;
 use crate::draft::{Draft, takes_tasks};
 use crate::operations::{backups, moves};
 use crate::scheduler::{Demand, NodeSet};
 use management::{OldBoard, Operation, Recovery};
-use model::{Node, NodeId, NodeState, RestartName, Service};
+use model::{LocalVolume, Node, NodeId, NodeState, RestartName, Service};
 use std::sync::Arc;
 
 /// The boards that can get volumes and containers.
@@ -88,7 +89,7 @@ pub(super) fn release(draft: &mut Draft<'_>, recovery: &mut Recovery, name: &str
         };
         for member in &members {
             if member.standalone.is_some() {
-                recreate(draft, recovery, member, &old, &to);
+                recreate(draft, recovery, member, at, &to);
             } else if board_constraints::boards(member).any(|board| is_named(&old, board)) {
                 retarget_service(draft, &member.id, &|board| is_named(&old, board), Some(&to));
                 recovery.boards[at]
@@ -114,8 +115,11 @@ pub(super) fn release(draft: &mut Draft<'_>, recovery: &mut Recovery, name: &str
     draft.set_app(app);
 }
 
-/// A container starts as it would after a reboot of its board.
-fn recreate(draft: &mut Draft<'_>, recovery: &mut Recovery, container: &Service, old: &OldBoard, to: &Node) {
+/// A container starts as it would after a reboot of its board. `at`: that board's index in the recovery.
+fn recreate(draft: &mut Draft<'_>, recovery: &mut Recovery, container: &Service, at: usize, to: &Node) {
+    let old = &mut recovery.boards[at];
+    old.waiting.retain(|(id, _)| *id != container.id);
+
     let was_there = draft
         .tasks_of(&container.id)
         .any(|task| task.node_id.as_ref() == Some(&old.node));
@@ -129,9 +133,11 @@ fn recreate(draft: &mut Draft<'_>, recovery: &mut Recovery, container: &Service,
         return;
     };
     if let Some(volume) = awaited_volume(draft, container, old) {
+        old.waiting.push((container.id.clone(), volume.name.clone()));
         return recovery.missing.push(format!(
-            "container {}, which waits for the volume {volume}: the old {} stays in the cluster until a repeated restore has brought back both",
-            container.spec.name, old.name
+            "container {}, which waits for the {}: the old {} stays in the cluster until a repeated restore has \
+             brought back both",
+            container.spec.name, volume.title(), old.name
         ));
     }
     let Some(id) = moves::recreate(draft, &container.id, &from, to) else {
@@ -149,14 +155,24 @@ fn recreate(draft: &mut Draft<'_>, recovery: &mut Recovery, container: &Service,
     }
 }
 
-/// A container's volume that has a backup, and is not back. Unlike a task, a container would start on an empty volume.
-fn awaited_volume(draft: &Draft<'_>, container: &Service, old: &OldBoard) -> Option<String> {
-    let names = container.spec.task_template.volumes();
-    let mut volumes = names.filter_map(|name| draft.local_volume(name));
-    let awaited = volumes.find(|volume| {
-        volume.last_backup.is_some() && volume.primary().is_some_and(|copy| copy.node == old.node)
-    });
-    awaited.map(|volume| volume.name.clone())
+/// A container's saved volume or included folder that is not back. Unlike a task, a container would start on
+/// an empty one.
+fn awaited_volume<'d>(
+    draft: &'d Draft<'_>,
+    container: &Service,
+    old: &OldBoard,
+) -> Option<&'d Arc<LocalVolume>> {
+    let included = scope::included(draft);
+    let is_saved = |volume: &LocalVolume| {
+        let has_backup = volume.last_backup.is_some() || volume.second_backup.is_some();
+        included.contains(&volume.name) || has_backup && !volume.is_folder()
+    };
+
+    draft.local_volumes().find(|volume| {
+        is_saved(volume)
+            && volume.primary().is_some_and(|copy| copy.node == old.node)
+            && scope::mounts(draft, container, &volume.name)
+    })
 }
 
 /// The old nodes that have not returned. A node that still has containers stays, as they would be removed with it.

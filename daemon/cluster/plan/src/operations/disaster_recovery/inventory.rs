@@ -2,6 +2,7 @@
 
 use super::anonymous::{self, Listing};
 use super::chooser::Chooser;
+use super::repairs;
 use super::store::RecoveryInput;
 use crate::apps::data::is_gone;
 use crate::draft::Draft;
@@ -69,6 +70,10 @@ pub(super) fn add_missing(draft: &Draft<'_>, input: &RecoveryInput, recovery: &m
         |copy: &&LocalCopy| copy.has_data() && (copy.contents == Contents::Missing || is_lost(&copy.node));
     let listing = Listing::new(draft, &input.snapshots);
     let mut chooser = Chooser::new(draft, input, &listing, &[]);
+
+    // Repairs come first, as they take the last moment, and not the snapshots of an earlier restore.
+    repairs::add(draft, &chooser, input.operation.1.place, recovery);
+
     for volume in draft
         .local_volumes()
         .filter(|volume| !is_of_rehearsal(&volume.name))

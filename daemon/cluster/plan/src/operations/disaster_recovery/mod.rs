@@ -12,6 +12,7 @@ pub(super) mod boards;
 mod chooser;
 mod inventory;
 mod placement;
+mod repairs;
 pub(super) mod repetition;
 mod store;
 
@@ -83,8 +84,10 @@ fn advance(
         recovery.volumes.retain(|volume| !has_survived(draft, volume));
         offer_newer_backups(draft, operation, recovery);
         // These volumes are lost, and with them any mixture that the saved store knew of.
-        let lost = Vec::from_iter(recovery.volumes.iter().map(|volume| volume.name.clone()));
-        unfinished_restores::clear(draft, &lost);
+        if spec.rest.is_none() {
+            let lost = Vec::from_iter(recovery.volumes.iter().map(|volume| volume.name.clone()));
+            unfinished_restores::clear(draft, &lost);
+        }
         place(draft, recovery);
     }
     recovery.images.retain(|image| {
@@ -102,7 +105,8 @@ fn advance(
         recovery.other_apps = all.filter(|name| !recovery.apps.contains(name)).collect();
         return Next::Phase(Phase::Restoring, None);
     }
-    let is_restoring = restore_volumes(draft, operation, recovery);
+    let is_restoring =
+        restore_volumes(draft, operation, recovery) || repairs::run(draft, operation, recovery);
     release_apps(draft, recovery);
     if is_restoring {
         // A step that has ended must not be taken for the current one.
@@ -305,30 +309,53 @@ fn note_unplaced(draft: &Draft<'_>, recovery: &mut Recovery, volume: &LostVolume
 fn restore_volumes(draft: &mut Draft<'_>, operation: &mut Operation, recovery: &mut Recovery) -> bool {
     let place = operation.spec.backup_place();
     while let Some(volume) = recovery.volumes.first().cloned() {
-        let outcome = match operation.current_part().map(|id| draft.operation(id).cloned()) {
-            None => match begin_part(draft, operation, part_for(draft, &volume, place)) {
-                Ok(()) => return true,
-                Err(error) => Err(error),
-            },
-            Some(Some(part)) if !part.status.state.has_ended() => return true,
-            Some(Some(part)) if part.status.state == OperationState::Done => {
-                part.status.error.clone().map_or(Ok(()), Err)
-            }
-            Some(part) => Err(part
-                .and_then(|part| part.status.error.clone())
-                .unwrap_or_else(|| "its restore was cancelled".to_owned())),
+        let Some(outcome) = run_part(draft, operation, |draft| part_for(draft, &volume, place)) else {
+            return true;
         };
-        operation.status.parts = None;
-        recovery.volumes.remove(0);
+
         match outcome {
-            Ok(()) => note_restored(draft, operation, volume),
-            Err(error) => fail(recovery, format!("volume {}: {error}", volume.name)),
+            Ok(()) => note_restored(draft, operation, recovery, volume),
+            Err(error) => {
+                repairs::hold_moment(draft, recovery, &volume);
+                fail(recovery, format!("volume {}: {error}", volume.name));
+            }
         }
+        recovery.volumes.remove(0);
     }
     false
 }
 
-fn note_restored(draft: &mut Draft<'_>, operation: &mut Operation, volume: LostVolume) {
+/// Begins a part, or follows the current part. Returns its outcome once it has ended.
+fn run_part(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    spec: impl FnOnce(&Draft<'_>) -> OperationSpec,
+) -> Option<Result<(), String>> {
+    let outcome = match operation.current_part().map(|id| draft.operation(id).cloned()) {
+        None => Err(begin_part(draft, operation, spec(draft)).err()?),
+        Some(Some(part)) if !part.status.state.has_ended() => return None,
+        Some(Some(part)) if part.status.error.is_none() && part.status.state == OperationState::Done => {
+            Ok(())
+        }
+        Some(Some(part)) if part.status.error.is_some() => {
+            // The notes name the lost files.
+            for note in &part.status.notes {
+                add_note(&mut operation.status, part.status.mentions.notice(note));
+            }
+            Err(part.status.error.clone().unwrap_or_default())
+        }
+        Some(_) => Err("its restore was cancelled".to_owned()),
+    };
+    operation.status.parts = None;
+    Some(outcome)
+}
+
+fn note_restored(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    recovery: &mut Recovery,
+    volume: LostVolume,
+) {
     let (name, time) = (&volume.name, volume.backup.time.strftime("%Y-%m-%d %H:%M:%S UTC"));
     let mut note = format!("{name} is restored, as it was at {time}");
     if volume.source.is_some() {
@@ -338,9 +365,13 @@ fn note_restored(draft: &mut Draft<'_>, operation: &mut Operation, volume: LostV
     if volume.is_recorded() {
         let place = operation.spec.backup_place();
         records::edit(draft, name, |records| {
-            records[place as usize] = Some(volume.backup)
+            records[place as usize] = Some(volume.backup.clone())
         });
     }
+
+    recovery.restored.push(volume);
+    let restored = Vec::from_iter(recovery.restored.iter().map(|volume| volume.name.clone()));
+    unfinished_restores::clear(draft, &restored);
 }
 
 fn part_for(draft: &Draft<'_>, volume: &LostVolume, place: BackupPlace) -> OperationSpec {
@@ -382,6 +413,8 @@ fn release_apps(draft: &mut Draft<'_>, recovery: &mut Recovery) {
 }
 
 fn finish(draft: &Draft<'_>, operation: &mut Operation, recovery: &mut Recovery) -> Next {
+    recovery.restored.clear();
+    repairs::note_waiting_apps(draft, recovery);
     for text in std::mem::take(&mut recovery.missing) {
         add_note(&mut operation.status, format!("not back: {text}"));
     }
@@ -394,7 +427,11 @@ fn finish(draft: &Draft<'_>, operation: &mut Operation, recovery: &mut Recovery)
     }
     let mut containers: BTreeMap<NodeId, Vec<_>> = BTreeMap::new();
     for (node, id) in std::mem::take(&mut recovery.containers) {
-        containers.entry(node).or_default().push(id);
+        if repairs::holds(draft, &id) {
+            recovery.containers.push((node, id));
+        } else {
+            containers.entry(node).or_default().push(id);
+        }
     }
     let starts = containers
         .into_iter()

@@ -10,14 +10,15 @@
 //! in the phase `restoring`.
 
 use super::snapshots::{self, homes, is_replicated, offered, remaining, restore_of};
-use super::{has_failed_over, restored_by, swap};
+use super::{damage, has_failed_over, restored_by, swap};
 use crate::draft::Draft;
 use crate::operations::{
     Failure, Next, Outcome, absence, add_note, backups, check_managers, check_release, present, stops,
 };
 use jiff::SignedDuration;
 use management::{
-    Action, AppProgress, BackupStep, Operation, Phase, Restore, RestoreApp, Staging, StagingPass, Step,
+    Action, AppProgress, BackupOutput, BackupStep, Operation, Phase, Restore, RestoreApp, Staging,
+    StagingPass, Step,
 };
 use model::{Notice, first_names, notice};
 use state::Format;
@@ -64,6 +65,9 @@ pub(in crate::operations) fn next(
         match outcome {
             _ if has_failed_over(draft, operation) => {}
             None => return Ok(Next::Wait),
+            Some(Ok(output)) if !output.backup.failures.is_empty() => {
+                return Err(refuse_damage(draft, operation, spec, &step, output.backup));
+            }
             Some(Ok(_)) => note_success(draft, operation, &step),
             Some(Err(failure)) => return Err(explain(failure, &step, phase)),
         }
@@ -94,6 +98,24 @@ fn explain(failure: Failure, step: &Step, phase: Phase) -> Failure {
         _ => return failure,
     };
     Failure::new(failure.kind, message)
+}
+
+fn refuse_damage(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    spec: &RestoreApp,
+    step: &Step,
+    output: BackupOutput,
+) -> Failure {
+    // A board of the previous release does not say which of its volumes is affected.
+    let mut volumes = output.damaged;
+    if volumes.is_empty() {
+        volumes.extend(restored_by(step).iter().map(|one| one.volume.clone()));
+    }
+
+    let app = swap::app_of(draft, operation, spec).unwrap_or_default();
+    let command = format!("bramble restore --app {app}");
+    damage::refuse(draft, spec.place, (&volumes, &output.failures), &command)
 }
 
 fn note_success(draft: &Draft<'_>, operation: &mut Operation, step: &Step) {
@@ -165,6 +187,10 @@ fn stage_next(
         return Ok(None);
     };
     volumes.retain(|one| one.node == node);
+    // These passes replace nothing, so the board reports lost files, and the leader refuses.
+    for restore in &mut volumes {
+        restore.partial = true;
+    }
     progress.staged_on.insert(node.clone());
     let step = BackupStep::Stage(Staging { volumes, pass });
     Ok(Some(Step::on(&node, Action::Backup(step))))

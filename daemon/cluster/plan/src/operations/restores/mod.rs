@@ -4,13 +4,13 @@
 
 pub(super) mod aftermath;
 pub(super) mod app;
+pub(super) mod damage;
 pub(super) mod snapshots;
 pub(super) mod swap;
 pub(super) mod volume;
 
-use super::Failure;
 use crate::draft::Draft;
-use management::{Action, BackupOutput, BackupStep, FailureKind, Operation, Restore, Step};
+use management::{Action, BackupStep, Operation, Restore, Step};
 
 /// Checks the names of a restore. A folder of a board is only replaced by its own backup, and only boards of this release can do that.
 fn check_names(draft: &Draft<'_>, source: &str, target: &str) -> Result<(), String> {
@@ -48,12 +48,4 @@ pub(super) fn has_failed_over(draft: &Draft<'_>, operation: &Operation) -> bool 
         let writer = volume.and_then(|volume| volume.writer.as_ref());
         writer.is_some_and(|writer| *writer != restore.node)
     })
-}
-
-/// A restore from a damaged backup takes effect all the same, and ends as incomplete.
-pub(super) fn note_damage(operation: &mut Operation, volume: &str, restored: &BackupOutput) {
-    if !restored.failures.is_empty() {
-        let message = format!("{volume} is missing files because its backup is damaged");
-        Failure::new(FailureKind::MissingData, message).record(&mut operation.status);
-    }
 }

@@ -5,10 +5,12 @@
 //! ```
 //! A replicated volume gets its files within the first step.
 
-use super::{aftermath, has_failed_over, note_damage};
+use super::{aftermath, damage, has_failed_over};
 use crate::board_constraints::retarget_service;
 use crate::draft::Draft;
-use crate::operations::{Failure, Next, Outcome, backups, followers, passed_over, present};
+use crate::operations::{
+    Failure, Next, Outcome, backups, check_release, followers, passed_over, present, unfinished_restores,
+};
 use management::{Action, BackupStep, Operation, Phase, Restore, Step};
 use model::{Contents, LocalCopy, Notice, notice};
 
@@ -60,7 +62,19 @@ pub(in crate::operations) fn next(
         (_, None) => return Ok(Next::Wait),
         (_, Some(output)) => output.backup,
     };
-    note_damage(operation, &spec.volume, &output);
+
+    let is_damaged = !output.failures.is_empty();
+    let volumes = std::slice::from_ref(&spec.volume);
+    if is_damaged && spec.replace && !spec.partial {
+        let command = format!("bramble restore --volume {} --replace", spec.volume);
+        return Err(damage::refuse(
+            draft,
+            spec.place,
+            (volumes, &output.failures),
+            &command,
+        ));
+    }
+
     if draft.volume_named(&spec.volume).is_none() {
         let replaced = replaced_copy(draft, spec).cloned();
         // The restore of a cluster rewrites constraints itself, as it has to remember the boards that they named.
@@ -79,13 +93,24 @@ pub(in crate::operations) fn next(
         });
     }
     // The older held snapshots may have the files that this one has lost.
-    if output.failures.is_empty() {
+    if !is_damaged {
         passed_over::release(draft, &spec.snapshot);
     }
     passed_over::hold(draft, &spec.passed_over, spec.place);
     if let Some(point) = &spec.mounted {
         aftermath::mount(draft, point, &spec.volume);
     }
+
+    if is_damaged {
+        damage::note_incomplete(draft, operation, &spec.source);
+    }
+    // With `partial`, the owner has accepted the loss.
+    if is_damaged && !spec.partial {
+        damage::hold_users(draft, spec.place, &spec.volume, &spec.snapshot);
+    } else if operation.parent.is_none() {
+        unfinished_restores::clear(draft, volumes);
+    }
+
     // A part leaves that to its operation: a migration must not be interrupted for the next volume.
     if operation.parent.is_none() {
         aftermath::restart_users(draft, &spec.volume);
@@ -114,6 +139,9 @@ fn step(draft: &Draft<'_>, spec: &Restore) -> Step {
         excluded: crate::apps::scope::excluded(draft, &spec.volume),
         ..spec.clone()
     };
+
+    // Staged files wait for the commit, so the leader can judge their damage.
+    restore.partial |= staged && spec.replace && check_release(draft).is_ok();
 
     // An empty volume with the name of a volume on another board needs no confirmation. Only its board knows whether a folder is empty.
     let there = draft

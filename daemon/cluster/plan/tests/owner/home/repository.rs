@@ -75,6 +75,9 @@ impl Home {
                 StepEvent::Failed("no room".to_owned())
             }
             BackupStep::Restore { restore, .. } => {
+                if self.rotten.contains(&restore.snapshot) {
+                    output.backup.failures.push("a-file".to_owned());
+                }
                 self.restore(restore);
                 StepEvent::Done(output)
             }
@@ -126,7 +129,21 @@ impl Home {
                 _ => {}
             }
         }
-        StepEvent::Done(StepOutput::default())
+
+        let mut output = StepOutput::default();
+        let rotten = volumes.iter().filter(|one| self.rotten.contains(&one.snapshot));
+        for restore in rotten.filter(|_| *pass > StagingPass::Measure) {
+            assert!(restore.partial, "the board would refuse with a mere sentence");
+            output.backup.failures.push(format!("{}: a-file", restore.volume));
+            output.backup.damaged.push(restore.volume.clone());
+        }
+        StepEvent::Done(output)
+    }
+
+    /// Lets the last snapshot of a volume lose a file.
+    pub fn rot(&mut self, volume: &str) {
+        let id = self.last_snapshot(volume).id.clone();
+        self.rotten.insert(id);
     }
 
     fn is_replicated(&self, name: &str) -> bool {
@@ -270,6 +287,11 @@ impl Home {
         };
         if !snapshot.is_alone || !self.rewound.is_empty() {
             self.rewound.insert(name.clone(), snapshot.step);
+        }
+        if self.rotten.contains(&restore.snapshot) {
+            self.lacking_files.insert(name.clone());
+        } else {
+            self.lacking_files.remove(name);
         }
         self.idle_step = None;
         self.restored.push(snapshot);

@@ -68,6 +68,17 @@ impl Home {
         }
     }
 
+    /// `bramble restore --cluster` on the running cluster, with the first snapshots of the listing.
+    pub fn repeat_recovery(&mut self, snapshots: usize) -> OperationId {
+        let input = bramble_plan::RecoveryInput {
+            snapshots: self.listing[..snapshots].to_vec(),
+            ..Default::default()
+        };
+        let one = &mut self.simulated;
+        let spec = bramble_plan::complete_recovery(&one.view, &one.reports, input, one.now, &mut one.rng);
+        self.start(&OperationSpec::RestoreCluster(spec.unwrap())).unwrap()
+    }
+
     /// The last snapshot of a volume.
     pub fn last_snapshot(&mut self, volume: &str) -> &mut model::Snapshot {
         let is_own = |snapshot: &&mut model::Snapshot| snapshot.volume() == Some(volume) && !snapshot.twin;
