@@ -32,6 +32,7 @@ mod dirty;
 mod filters;
 mod host_options;
 mod image_change;
+mod image_volumes;
 mod label_options;
 pub mod network_options;
 pub mod owner_settings;
@@ -60,6 +61,7 @@ pub use dirty::{is_dirty, touches_tasks};
 pub use filters::{Filters, Names};
 pub use host_options::{HostOptions, NamespaceMode};
 pub use image_change::ImageChanges;
+pub use image_volumes::{MAX_IMAGE_VOLUMES, keeps_image_volumes, missing_image_volumes, named_image_volumes};
 pub use label_options::{
     Device, LabelOptionError, LabelOptions, ROUTE_LABEL, RouteName, SIGN_IN_LABEL, ServicePage, SleepLabel,
     Strategy, TUNNEL_LABEL, UpdateBackup, UpdatePolicy, UpdateWindow, is_on_every_board, is_tunnel,

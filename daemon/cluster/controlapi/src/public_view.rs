@@ -140,6 +140,12 @@ impl PublicView {
             .is_some_and(|app| app.spec.is_stopped)
     }
 
+    /// True if a deployment has stored a version of the service's app.
+    pub fn is_app_deployed(&self, service: &Service) -> bool {
+        let app = self.0.view.app(service.app());
+        app.is_some_and(|app| app.deployed.is_some())
+    }
+
     /// The resources that boards and apps use.
     pub fn usage(&self) -> management::ClusterUsage {
         self.0.usage()

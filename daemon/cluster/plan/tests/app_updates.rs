@@ -19,6 +19,8 @@ struct Site {
     tag: char,
     is_repository_down: bool,
     is_repository_hung: bool,
+    /// The paths that the newer image declares as volumes.
+    declared: Vec<String>,
     /// The steps on the repository so far.
     steps: Vec<String>,
 }
@@ -57,6 +59,7 @@ impl Site {
             is_repository_down: false,
             steps: Vec::new(),
             is_repository_hung: false,
+            declared: Vec::new(),
         }
     }
 
@@ -99,6 +102,7 @@ impl Site {
                 };
                 simulated.reports.image_checks.insert(service.id.clone(), check);
             }
+            simulated.disks.image_volumes.clone_from(&self.declared);
             simulated.pass(SECOND);
             for operation in self.operations() {
                 self.answer(&operation);
@@ -583,4 +587,22 @@ fn nothing_begins_while_a_manager_could_not_read_it() {
     site.publish('2');
     assert!(site.operations().is_empty());
     assert!(site.update().unwrap_err().contains("older release"));
+}
+
+#[test]
+fn a_volume_that_the_new_image_declares_gets_a_name_until_a_rollback() {
+    let mut site = Site::new(&["mount=rows"]).with_backups();
+    site.declared = vec!["/mnt/rows".to_owned(), "/var/lib/db".to_owned()];
+    let volumes = |site: &Site| Vec::from_iter(site.running()[0].spec.volumes().map(str::to_owned));
+
+    site.tag = '2';
+    site.pass(30);
+    assert_eq!(site.images(), "2");
+    assert_eq!(volumes(&site), ["rows", "app-var-lib-db"]);
+
+    let task = site.running()[0].id.clone();
+    site.simulated.fail(&task);
+    site.pass(60);
+    assert_eq!(site.images(), "1");
+    assert_eq!(volumes(&site), ["rows"]);
 }

@@ -8,6 +8,9 @@ use model::{Hidden, LocalState, ServiceId};
 use runtime::Local;
 use server::Error;
 
+/// The longest path of a declared volume that a board reports.
+const MAX_PATH: usize = 256;
+
 /// Pulls images before their containers stop, which keeps the downtime short.
 pub(super) async fn pull_images(
     images: &Images,
@@ -17,16 +20,27 @@ pub(super) async fn pull_images(
     login: Option<&Hidden<String>>,
 ) -> Result<StepOutput, Error> {
     let credentials = runtime::credentials(login)?;
+    let mut output = StepOutput::default();
     for name in names {
         context.report(Progress::message(name));
-        if credentials.is_none() && Box::pin(images.of_cluster(name)).await.is_ok() {
-            continue;
-        }
+        let of_cluster = match credentials {
+            None => Box::pin(images.of_cluster(name)).await.ok(),
+            Some(_) => None,
+        };
+        let image = match of_cluster {
+            Some(image) => image,
+            None => Box::pin(images.for_service(name, async { Ok(credentials.clone()) }))
+                .await
+                .map_err(|error| Error::Conflict(format!("{board} can't pull the image {name}: {error}")))?,
+        };
 
-        let pulled = Box::pin(images.for_service(name, async { Ok(credentials.clone()) })).await;
-        pulled.map_err(|error| Error::Conflict(format!("{board} can't pull the image {name}: {error}")))?;
+        let declared = image.config.config.volumes.unwrap_or_default().into_keys();
+        let declared = declared.filter(|path| path.len() <= MAX_PATH);
+        output
+            .image_volumes
+            .extend(declared.take(spec::MAX_IMAGE_VOLUMES));
     }
-    Ok(StepOutput::default())
+    Ok(output)
 }
 
 /// Starts standalone containers that were recreated on this board. A failure does not keep the other

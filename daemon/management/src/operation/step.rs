@@ -246,6 +246,9 @@ pub struct StepOutput {
     pub labels: Labels,
     /// Of [`Action::Stop`]: the standalone containers that ran.
     pub stopped: Vec<ServiceId>,
+    /// Of [`Action::Pull`]: the paths that the images declare as volumes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub image_volumes: Vec<String>,
     /// Of [`Action::Backup`].
     pub backup: BackupOutput,
     /// Lines for the user, which are added to the operation's notes.

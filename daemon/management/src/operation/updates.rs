@@ -82,6 +82,9 @@ pub struct AppProgress {
     pub name: Option<String>,
     /// Of an update that guards a user's change.
     pub change: Option<AppChange>,
+    /// Of an update: the paths that each new image declares as volumes.
+    #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub image_volumes: std::collections::BTreeMap<String, Vec<String>>,
 }
 
 /// A change of an app's services that is in the store already, and that an update can hold back and undo.

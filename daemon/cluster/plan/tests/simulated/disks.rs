@@ -43,6 +43,8 @@ pub struct Disks {
     pub anonymous: BTreeMap<NodeId, model::Timestamp>,
     /// The room that the other boards report.
     pub room: u64,
+    /// The paths that pulled images declare as volumes.
+    pub image_volumes: Vec<String>,
     /// The phase whose step does not end.
     pub stalled: Option<Phase>,
     /// The number of cards that each board has had before this one.
@@ -274,6 +276,12 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
             .disks
             .rows
             .retain(|(on, name), _| on != node || !names.contains(name)),
+        Action::Pull(_) => {
+            return StepEvent::Done(StepOutput {
+                image_volumes: simulated.disks.image_volumes.clone(),
+                ..StepOutput::default()
+            });
+        }
         Action::StartRehearsal | Action::EndRehearsal | Action::RemoveNodes(_) | Action::RemoveApp(_) => {
             act_as_leader(simulated, id, action)
         }

@@ -10,6 +10,7 @@ mod devices;
 mod git;
 mod https;
 mod image_updates;
+mod image_volumes;
 mod logs;
 pub mod networks;
 mod nodes;

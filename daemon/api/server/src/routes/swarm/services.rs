@@ -4,7 +4,7 @@ use crate::find::find;
 use crate::peers::IdempotencyKey;
 use crate::roles::Client;
 use crate::routes::swarm::unfolded::Unfolded;
-use crate::routes::swarm::{origin, pinning, warnings};
+use crate::routes::swarm::{image_volumes, origin, pinning, warnings};
 use crate::state::ApiState;
 use crate::unconfirmed_images;
 use crate::{Error, registry_auth};
@@ -285,6 +285,10 @@ pub(crate) async fn update(
     if let Some(spec) = spec.as_mut().filter(|_| is_docker_29 && unconfirmed.is_none()) {
         unconfirmed = pinning::pin(&state, &headers, spec, &service).await;
     }
+    let added_volumes = match &mut spec {
+        Some(spec) => Box::pin(image_volumes::add(&state, &view, &headers, spec, &service)).await,
+        None => Vec::new(),
+    };
     let wanted = spec.as_ref().or(service.previous_spec.as_ref());
     let origin = origin::of_service(&state, &client, wanted).await?;
     // A version that the service gets only later would pass the store's check, with the volumes of an older spec.
@@ -296,6 +300,7 @@ pub(crate) async fn update(
         .flat_map(|spec| warnings::of(spec, Timestamp::now()))
         .collect();
     warnings.extend(unconfirmed);
+    warnings.extend(added_volumes);
     warnings.extend(
         view.is_app_stopped(&service)
             .then(|| warnings::of_stopped_app(service.app())),

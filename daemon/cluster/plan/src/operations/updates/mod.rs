@@ -7,6 +7,7 @@
 
 mod change;
 mod data;
+mod image_volumes;
 mod offers;
 mod readiness;
 mod record;

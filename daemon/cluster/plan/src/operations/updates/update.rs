@@ -7,7 +7,7 @@
 //! Until the specs change, a failure only postpones the update. The orchestrator then replaces the tasks by each service's own rules.
 
 use super::readiness::{self, Readiness};
-use super::{change, data, record, saving, siblings, watch};
+use super::{change, data, image_volumes, record, saving, siblings, watch};
 use crate::draft::Draft;
 use crate::operations::{Failure, Next, Outcome, add_note, check_managers};
 use crate::orchestrator::update::bump_version;
@@ -49,7 +49,7 @@ impl Member {
         self.update.spec_version != self.service.spec_version
     }
 
-    fn new_image(&self) -> String {
+    pub(super) fn new_image(&self) -> String {
         let (name, _) = tag_and_digest(&self.update.previous_image).unwrap_or_default();
         format!("{name}@{}", self.update.digest)
     }
@@ -143,12 +143,13 @@ pub(in crate::operations) fn next(
         _ if is_off && operation.is_automatic => Ok(cancel(operation, "automatic updates were switched off")),
         Phase::Queued | Phase::Saving | Phase::Stopping => {
             let next = saving::next(draft, operation, &members, outcome)?;
-            Ok(next.unwrap_or_else(|| switch(draft, operation, &mut members)))
+            next.map_or_else(|| switch(draft, operation, &mut members), Ok)
         }
         _ => {
             if check_managers(draft, Format::Apps).is_ok() {
                 add_siblings(draft, operation, spec, &first, &mut members);
             }
+            image_volumes::note(operation, outcome.as_ref());
             pull(draft, operation, &mut members, outcome)
         }
     };
@@ -249,12 +250,31 @@ pub(super) fn set_image(service: &mut Service, image: String) {
     bump_version(service);
 }
 
-fn switch(draft: &mut Draft<'_>, operation: &mut Operation, members: &mut [Member]) -> Next {
+fn switch(draft: &mut Draft<'_>, operation: &mut Operation, members: &mut [Member]) -> Result<Next, Failure> {
+    // A failure does not take the draft's changes back, so all names are checked first.
+    let missing = members
+        .iter()
+        .map(|member| image_volumes::missing(draft, operation, member));
+    let missing = missing.collect::<Result<Vec<_>, _>>()?;
+
     progress(operation).stop = None;
-    for member in members {
+    for (member, mounts) in members.iter_mut().zip(missing) {
         let (id, image) = (&member.service.id, member.new_image());
+        for (name, target) in mounts
+            .iter()
+            .filter_map(|mount| mount.source.as_ref().zip(mount.target.as_ref()))
+        {
+            let note =
+                format!("the new image keeps files at {target}, so the volume {name} is mounted there");
+            add_note(&mut operation.status, note);
+        }
+
         draft.edit_service(id, |service| {
             service.previous_spec = Some(service.spec.clone());
+            if !mounts.is_empty() {
+                let container = service.spec.task_template.container_spec.get_or_insert_default();
+                container.mounts.get_or_insert_default().extend(mounts);
+            }
             set_image(service, image);
             member.update.spec_version = service.spec_version;
         });
@@ -263,7 +283,7 @@ fn switch(draft: &mut Draft<'_>, operation: &mut Operation, members: &mut [Membe
             record::add_tried(updates, &member.update.digest);
         });
     }
-    Next::Phase(Phase::Watching, None)
+    Ok(Next::Phase(Phase::Watching, None))
 }
 
 /// Ends an update that has failed, or was cancelled by a user or by its own rule.

@@ -157,6 +157,7 @@ pub(super) fn roll_back(
     let now = draft.now;
     for member in members.iter().filter(|member| !member.is_replaced()) {
         draft.edit_service(&member.service.id, |service| {
+            super::image_volumes::remove_added(service);
             service.previous_spec = None;
             set_image(service, member.update.previous_image.clone());
             show_rollback(service, &error.text, now);

@@ -13,7 +13,7 @@ use super::{members, services_in};
 use crate::Reports;
 use crate::apps::health;
 use crate::draft::Draft;
-use crate::operations::updates::{data, record, update};
+use crate::operations::updates::{data, image_volumes, record, update};
 use management::{
     AppChange, ChangeEnding, ChangedService, Operation, OperationSpec, OperationState, Phase, UpdateApp,
 };
@@ -186,6 +186,7 @@ fn watched_update(draft: &Draft<'_>, app: &str) -> Option<(Operation, AppChange)
                 .service(&member.service)
                 .filter(|service| service.app() == app)?;
             let mut previous = Service::clone(service);
+            image_volumes::remove_added(&mut previous);
             update::set_image(&mut previous, member.previous_image);
             previous.spec_version = None;
             change.include(&member.service, Some(&previous));
