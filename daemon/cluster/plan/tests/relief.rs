@@ -19,6 +19,8 @@ struct Household {
     boards: Vec<u64>,
     /// Each service's present size and peak.
     sizes: BTreeMap<String, (u64, u64)>,
+    /// The services whose programs have saved files in their containers.
+    savers: Vec<&'static str>,
 }
 
 fn empty_board(memory: u64) -> BoardUsage {
@@ -35,6 +37,7 @@ impl Household {
             simulated: SimulatedCluster::new(0, 1),
             boards: Vec::new(),
             sizes: BTreeMap::new(),
+            savers: Vec::new(),
         };
         boards.iter().for_each(|memory| home.plug_in(*memory));
         home
@@ -86,6 +89,7 @@ impl Household {
                 let measured = TaskUsage {
                     memory: size * MIB,
                     peak: Some(peak * MIB),
+                    has_saved_files: self.savers.contains(&task.origin.service_name.as_str()),
                     ..TaskUsage::default()
                 };
                 usage.tasks.insert(task.id, measured);
@@ -272,4 +276,28 @@ fn an_app_that_may_sleep_gathers_at_its_data_and_stays_together() {
     let before = home.task_ids();
     home.pass_minutes(30);
     assert_eq!(home.task_ids(), before);
+}
+
+#[test]
+fn a_task_that_has_saved_files_in_its_container_is_neither_shared_nor_gathered() {
+    let mut home = Household::new(&[1000]);
+    home.savers = vec!["shop_web"];
+    home.install("shop_db", 300, &["stack=shop", "mount=db"]);
+    home.install("shop_web", 300, &["stack=shop"]);
+    home.plug_in(1000);
+    home.pass_minutes(3);
+    assert_eq!(home.services_on(1), ["shop_db", "shop_web"]);
+
+    home.savers.clear();
+    home.pass_minutes(3);
+    assert_eq!(home.services_on(2), ["shop_web"]);
+
+    home.savers = vec!["shop_web"];
+    spec::change(&mut home.simulated, "shop_db", &["label:bramble.sleep=true"]);
+    home.pass_minutes(12);
+    assert_eq!(home.services_on(2), ["shop_web"]);
+
+    spec::change(&mut home.simulated, "shop_web", &["label:bramble.rebalance=true"]);
+    home.pass_minutes(3);
+    assert_eq!(home.services_on(1), ["shop_db", "shop_web"]);
 }

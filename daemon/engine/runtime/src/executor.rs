@@ -223,6 +223,8 @@ impl Executor for Runtime {
     }
 
     async fn usage(&self, tasks: Vec<Task>) -> Option<model::usage::BoardUsage> {
+        crate::usage::find_layers(&self.engine, &tasks).await;
+
         let (engine, now) = (self.engine.clone(), tokio::time::Instant::now());
         // An empty report makes the leader forget figures from before a change of the kernel.
         let measure = move || crate::usage::measure(&engine, &tasks, now).unwrap_or_default();

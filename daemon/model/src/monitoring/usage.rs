@@ -66,6 +66,9 @@ pub struct TaskUsage {
     pub state: RunState,
     /// True if the board puts the task to sleep when its app is idle.
     pub may_sleep: bool,
+    /// True if the program has saved files in its container, which a new task would lack.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_saved_files: bool,
     /// The task's memory when it last had processes; 0 if unknown.
     pub memory: u64,
     /// The most memory that the task has held for minutes on end, in the last day or two. Absent in the task's first minutes.

@@ -125,9 +125,10 @@ fn go_on(draft: &mut Draft<'_>, service: &Service) {
             UpdateOrder::StopFirst => is_prepared(&mover),
         };
         let until = draft.deadline(mover.made_at(), start_limit(draft, service));
-        if far_enough {
+        // The program may have saved its first files while the successor's board pulled the image.
+        if far_enough && !stateless::has_saved_files(draft, &old) {
             draft.want(&old.id, TaskState::Shutdown);
-        } else if let Some(until) = until {
+        } else if let Some(until) = until.filter(|_| !far_enough) {
             draft.wake_for(Subject::Service(service.id.clone()), until);
         } else {
             draft.want(&mover.id, TaskState::Shutdown);

@@ -2,19 +2,23 @@
 
 mod counters;
 mod disks;
+mod saved_files;
 mod trend;
 
 pub(crate) use counters::{Counters, Groups};
 
 use crate::engine::Engine;
+use crate::layers::layers;
 use crate::{memory, oci};
+use containerd::snapshot;
 use disks::DiskMeter;
 use fsutil::space::Space;
 use model::usage::{BoardUsage, RunState, TaskUsage, usable_memory};
 use model::{Task, TaskId, TaskState, container_id};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use trend::{ProcessorRate, TaskTrend, steadied};
@@ -23,11 +27,15 @@ use trend::{ProcessorRate, TaskTrend, steadied};
 const OVERHEAD_STEP: u64 = 16 << 20;
 /// The same for free disk space.
 const DISK_STEP: u64 = 64 << 20;
+/// For containerd to name the layers of new tasks. The next measurement asks for the remaining layers.
+const LAYERS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state between two measurements.
 #[derive(Default)]
 pub(crate) struct Meter {
     previous: Mutex<Option<Trends>>,
+    /// The writable layer of each running task of a service.
+    layers: Mutex<BTreeMap<TaskId, PathBuf>>,
     change: Notify,
 }
 
@@ -49,6 +57,27 @@ impl Meter {
     /// Waits for [`Self::changed`].
     pub async fn wait_for_change(&self) {
         self.change.notified().await;
+    }
+}
+
+/// Finds the writable layers that [`measure`] examines.
+pub(crate) async fn find_layers(engine: &Engine, tasks: &[Task]) {
+    let known = &engine.usage.layers;
+    let is_movable = |task: &&Task| task.status.state == TaskState::Running && !task.is_standalone();
+    known
+        .lock()
+        .retain(|id, _| tasks.iter().filter(is_movable).any(|task| task.id == *id));
+
+    let end = Instant::now() + LAYERS_TIMEOUT;
+    for task in tasks {
+        if !is_movable(&task) || known.lock().contains_key(&task.id) {
+            continue;
+        }
+
+        let id = container_id(&task.id);
+        if let Ok(Ok(mounts)) = tokio::time::timeout_at(end, snapshot::mounts(&engine.client, &id)).await {
+            known.lock().insert(task.id.clone(), layers(&mounts).upper.into());
+        }
     }
 }
 
@@ -102,8 +131,19 @@ fn measure_task(engine: &Engine, task: &Task, trend: &mut TaskTrend, now: Instan
     };
     Some(TaskUsage {
         may_sleep: task.origin.sleep.is_some() && !task.is_job(),
+        has_saved_files: may_have_saved_files(engine, task),
         ..usage
     })
+}
+
+/// A layer that can't be read may have files.
+fn may_have_saved_files(engine: &Engine, task: &Task) -> bool {
+    if task.is_standalone() || task.status.state != TaskState::Running {
+        return false;
+    }
+
+    let layer = engine.usage.layers.lock().get(&task.id).cloned();
+    layer.is_none_or(|layer| saved_files::exist_in(&layer).unwrap_or(true))
 }
 
 /// A task's counters; none if it has no control group. Blocks.

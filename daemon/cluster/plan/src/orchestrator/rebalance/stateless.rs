@@ -25,7 +25,16 @@ pub(crate) fn is_stateless(service: &Service, options: &LabelOptions) -> bool {
         && options.network_of.is_none()
 }
 
-/// True if the task may have files in a volume that its image declares.
+/// True if the task may have files that a successor would lack: in its container, or in a volume that its image
+/// declares.
 pub(crate) fn may_have_files(draft: &Draft<'_>, task: &Task) -> bool {
-    anonymous::candidates(draft, task).any(|volume| volume.contents == Contents::Files)
+    has_saved_files(draft, task)
+        || anonymous::candidates(draft, task).any(|volume| volume.contents == Contents::Files)
+}
+
+/// True if the task has saved files in its container, unless the owner has said that the task may move.
+pub(super) fn has_saved_files(draft: &Draft<'_>, task: &Task) -> bool {
+    let usage = draft.reports.usage.task(task);
+    usage.is_some_and(|usage| usage.has_saved_files)
+        && draft.label_options(&task.service_id).rebalance != Some(true)
 }
