@@ -135,7 +135,7 @@ impl<'a> Answer<'a> {
                 node: self.node.clone(),
                 snapshot: rot.snapshot,
                 time: rot.time,
-                source: None,
+                ..AppSnapshot::default()
             };
             add_rotten(&mut backup.rotten, good, rot.files);
         }

@@ -28,6 +28,8 @@ const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_PAUSES: usize = 3;
 /// The captures in a row that try to find a quiet moment of programs that are not paused.
 const MAX_LIVE_CAPTURES: usize = 10;
+/// The audits of traced writes for one moment.
+const MAX_AUDITS: usize = 3;
 const DIFFERENT_TIMES: &str = "the files in this backup are from different points in time";
 
 /// A job that saves volumes, and all that it is kept in step with.
@@ -150,7 +152,7 @@ impl Moment<'_> {
     /// Reads the changes while the programs run. True if no pause has to follow.
     async fn catch_up(&mut self) -> Result<bool, String> {
         // The job stops tracing at its first miss, so the second audit passes.
-        loop {
+        for _ in 0..MAX_AUDITS {
             let standing: Standing = self.ask(&Order::CatchUp).await?;
             // Boards that are quiet at different times have no moment in common.
             let is_quiet = self.participant.is_alone() && standing.changed.is_empty();
@@ -169,6 +171,7 @@ impl Moment<'_> {
                 return Ok(true);
             }
         }
+        Err("the audit of traced writes keeps failing: set backup_tracing = false on this board".to_owned())
     }
 
     /// Captures the last changes, up to so many times, until no file has changed meanwhile.

@@ -5,7 +5,7 @@ use crate::draft::Draft;
 use crate::operations::add_note;
 use management::{Operation, Step};
 use model::settings::backup::ID;
-use model::{AppSnapshot, BackupPlace, RottenFiles};
+use model::{AppSnapshot, RottenFiles};
 
 /// Takes a step's findings, after the place's repository was noted.
 pub(super) fn hold(
