@@ -718,7 +718,8 @@ fn rotten_files_hold_their_backup_until_each_is_repaired() {
         _ => Err("the file is open".to_owned()),
     });
     let ended = simulated.view.operations().find(|one| one.id == id).unwrap();
-    assert_eq!((steps.len(), ended.status.state), (3, OperationState::Failed));
+    // One step for each file, and the clean-up.
+    assert_eq!((steps.len(), ended.status.state), (4, OperationState::Failed));
     assert_eq!(held(simulated), [(node_id(2), 1)]);
 
     start(simulated, repair()).unwrap();

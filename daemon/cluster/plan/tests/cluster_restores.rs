@@ -171,7 +171,7 @@ fn a_container_waits_for_its_included_folder() {
     let id = repeat(home);
     home.follow(&id).unwrap();
     assert_notes(home, &id, &["/photos is restored"]);
-    assert!(!home.is_told("restore-unfinished"));
+    assert!(!home.is_told("restore-unfinished"), "{:?}", home.conditions());
     assert_eq!(home.simulated.view.nodes().count(), 2);
 }
 

@@ -170,7 +170,10 @@ impl StepRequest {
 
 /// A board's report on a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(clippy::large_enum_variant, reason = "an event is passed on, and only the last is kept")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "an event is passed on, and only the last is kept"
+)]
 pub enum StepEvent {
     /// The step is under way.
     Progress(Progress),

@@ -28,7 +28,7 @@ pub enum Command {
         /// The app.
         #[arg(value_parser = name)]
         app: String,
-        /// After a restore that ended halfway: start on volumes that may lack files, or be of different moments.
+        /// After an unfinished restore: start although volumes may lack files, or not match.
         #[arg(long)]
         mixed: bool,
     },

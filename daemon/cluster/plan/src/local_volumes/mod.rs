@@ -169,6 +169,13 @@ fn record(draft: &Draft<'_>, volume: &mut LocalVolume, task: &Task, mount: &Data
     {
         return;
     }
+
+    // A restore has brought a lost container's folder to another board, and the container is about to follow.
+    if draft.host_state(task) != HostState::Present && users::has_folder_elsewhere(draft, volume, task, mount)
+    {
+        return;
+    }
+
     let copy = volume.copy_entry(node, &draft.node_name(node));
     if is_used && copy.contents == Contents::Empty && (mount.is_writable || mount.is_folder()) {
         copy.contents = Contents::Files;

@@ -74,6 +74,19 @@ pub(crate) fn user(service: &Service, task: &Task, mount: &DataMount) -> Option<
     ))
 }
 
+/// True of a standalone container whose folder is on another board than the container.
+pub(super) fn has_folder_elsewhere(
+    draft: &Draft<'_>,
+    volume: &LocalVolume,
+    task: &Task,
+    mount: &DataMount,
+) -> bool {
+    let container = draft.service(&task.service_id).filter(|_| task.is_standalone());
+    let user = container.and_then(|container| user(container, task, mount));
+    let copy = user.and_then(|user| volume.copy_of(&user));
+    copy.is_some_and(|copy| task.node_id.as_ref() != Some(&copy.node))
+}
+
 /// True of a service that had one task at a time.
 pub(super) fn is_single(user: &VolumeUser) -> bool {
     matches!(user, VolumeUser::Service(_, None))

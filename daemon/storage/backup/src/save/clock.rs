@@ -11,7 +11,10 @@ pub(super) struct ClockReading {
 }
 
 impl ClockReading {
-    #[expect(clippy::disallowed_methods, reason = "a backup job has no runtime, and compares real clocks")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a backup job has no runtime, and compares real clocks"
+    )]
     pub fn now() -> Self {
         Self {
             wall: Timestamp::now(),
