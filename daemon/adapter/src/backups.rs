@@ -27,6 +27,10 @@ impl Backups for Adapter {
         Box::pin(self.backend.cluster_restore.begin(request)).await
     }
 
+    async fn recall_app(&self, wish: management::AppRecall) -> Result<(), Error> {
+        Box::pin(self.backend.backups.recall_app(&wish)).await
+    }
+
     fn rejoin(&self, manager: NodeId) {
         self.backend.cluster_restore.rejoin_when_announced(manager);
     }

@@ -4,17 +4,22 @@ use crate::Adapter;
 use crate::file_streams::{STALL_TIMEOUT, reader, unpack_with_progress, written_by};
 use async_trait::async_trait;
 use bytes::Bytes;
+use controllers::Need;
 use fsutil::file_tree::{FileTree, pack, unpack_stream, visit_all};
 use fsutil::threads::run_blocking;
 use futures::StreamExt as _;
-use model::{FileChange, FileKind, FileListing, FileUpload, UnpackOptions, Unpacked, UploadStatus};
+use model::errdefs::Reason;
+use model::{
+    FileChange, FileKind, FileListing, FileUpload, IntendedAction, OperationId, UnpackOptions, Unpacked,
+    UploadStatus, VolumeOutlook,
+};
 use server::Error;
 use server::backend::Stream;
 use server::backend::files::{Files, ListOptions};
 use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::sync::Arc;
-use volumes::VolumeFiles;
+use volumes::{VolumeError, VolumeFiles};
 
 /// The bytes of one read or write. A transfer has about so many in memory.
 const PIECE: usize = 512 << 10;
@@ -32,6 +37,23 @@ impl Adapter {
         checked.await?;
         Ok(files)
     }
+
+    async fn make_room_for(&self, volume: &str, upload: &FileUpload) -> Result<(), Error> {
+        let name = volume.to_owned();
+        let disk = self
+            .backend
+            .volumes
+            .on_disk(move |volumes| Ok(volumes.disk_of_files(&name)));
+
+        if let Some(disk) = disk.await? {
+            let rest = upload
+                .size
+                .unwrap_or_default()
+                .saturating_sub(upload.offset.unwrap_or_default());
+            self.backend.room.make(&disk, Need::Bytes(rest)).await;
+        }
+        Ok(())
+    }
 }
 
 #[async_trait]
@@ -47,9 +69,50 @@ impl Files for Adapter {
         listed.await.map_err(Error::internal)?
     }
 
-    async fn change_files(&self, volume: &str, change: FileChange) -> Result<(), Error> {
+    async fn change_files(
+        &self,
+        volume: &str,
+        change: FileChange,
+        undo: Option<OperationId>,
+    ) -> Result<(), Error> {
         let files = self.backend.runtime.volumes().files(volume).await?;
-        files.with(move |tree| tree.change(&change)).await
+        let Some((id, cause)) = undo.zip(change.as_deletion()) else {
+            return files.with(move |tree| tree.change(&change)).await;
+        };
+
+        let deleted = files
+            .run(move |files| files.keeping(&id, cause, |tree, aside| tree.change_keeping(&change, aside)));
+        deleted.await
+    }
+
+    async fn outlook(&self, volume: String, action: IntendedAction) -> Result<VolumeOutlook, Error> {
+        model::check_data_name(&volume).map_err(Error::Invalid)?;
+        let outlook = self
+            .backend
+            .volumes
+            .on_disk(move |volumes| Ok(volumes.outlook(&volume, action)));
+        outlook.await
+    }
+
+    async fn return_set_aside(
+        &self,
+        action: OperationId,
+        volume: String,
+        undo: OperationId,
+    ) -> Result<(), Error> {
+        let volumes = self.backend.runtime.volumes();
+        volumes.return_set_aside(&action, &volume, &undo).await
+    }
+
+    async fn delete_set_aside(&self, action: OperationId, volume: String) -> Result<(), Error> {
+        let deleted = self.backend.volumes.on_disk(move |volumes| {
+            let discarded = volumes.discard_set_aside(&action, &volume);
+            discarded
+                .map_err(|error| VolumeError::Failed(format!("deleting the files of {volume}: {error}")))?;
+            volumes.empty_trash();
+            Ok(())
+        });
+        deleted.await
     }
 
     async fn walk_files(&self, volume: &str, folder: String) -> Result<Stream<Bytes>, Error> {
@@ -123,8 +186,17 @@ impl Files for Adapter {
             self.backend.runtime.volumes().files(volume).await?,
             Arc::new(upload),
         );
-        let own = upload.clone();
-        let status = files.with(move |tree| tree.begin_upload(&own)).await?;
+        let begin = async || {
+            let own = upload.clone();
+            files.with(move |tree| tree.begin_upload(&own)).await
+        };
+        let status = match begin().await {
+            Err(error) if error.status() == 409 && !error.is(Reason::AlreadyExists) => {
+                self.make_room_for(volume, &upload).await?;
+                begin().await?
+            }
+            begun => begun?,
+        };
         let Some(mut offset) = upload.offset.filter(|_| !status.is_done) else {
             return Ok(status);
         };

@@ -21,7 +21,7 @@ type Group = (&'static str, &'static [&'static str]);
 
 const TOP: &[Group] = &[
     ("Everyday", &["status", "app", "store", "files", "top"]),
-    ("Data", &["backup", "restore", "volume", "disk"]),
+    ("Data", &["backup", "restore", "undo", "volume", "disk"]),
     (
         "Access",
         &["password", "address", "https", "device", "token", "context"],

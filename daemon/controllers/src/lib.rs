@@ -6,6 +6,7 @@
 //! | `alerts`, `conditions` | collect what is wrong, and tell the owner, with a leader or without |
 //! | `operations` | performs the steps that the leader's plan names |
 //! | `transfers`, `backups` | the steps that move volumes, and those that save and restore them |
+//! | `room` | frees room on the board's disks, for those steps and for running programs |
 //! | `volume_users` | stops and pauses the containers of volumes, for those steps |
 //! | [`image_sharing`] | exchanges images and their names with other boards |
 //! | [`access`] | reaches the store, other boards and volumes, for all of these and for the crate `adapter` |
@@ -23,6 +24,7 @@ pub mod image_sharing;
 mod lines;
 pub mod loops;
 mod operations;
+mod room;
 mod transfers;
 pub mod upkeep;
 mod volume_users;
@@ -32,6 +34,7 @@ pub use alerts::Alerts;
 pub use backups::{Backups, ClusterRestore};
 pub use conditions::Conditions;
 pub use operations::BoardSteps;
+pub use room::{Need, Room};
 pub use transfers::Transfers;
 
 use exec::events::EventLog;
@@ -65,6 +68,8 @@ pub struct Backend {
     pub cluster: ClusterAccess,
     /// Work on the board's volumes.
     pub volumes: VolumeAccess,
+    /// The room on the board's disks.
+    pub room: Room,
 
     /// The conditions of the board and of its cluster.
     pub conditions: Conditions,
@@ -137,6 +142,12 @@ impl Backend {
             runtime.paused_for_backup().clone(),
         );
 
+        let images = (config.image_cleanup > 0).then(|| room::CardImages {
+            cluster: cluster.clone(),
+            runtime: runtime.clone(),
+        });
+        let room = Room::new(volumes.clone(), node.config.state_dir.clone(), images);
+
         // Steps, clients' jobs and a cluster's restore all compete for the same slot.
         let slot = BackupSlot::default();
         let places = backups::Places::new(cluster.clone(), config.api.clone());
@@ -147,12 +158,19 @@ impl Backend {
             places,
             runtime.clone(),
             users.clone(),
+            room.clone(),
             slot.clone(),
         );
         let backups = Arc::new(backups);
 
         let hostname = node.config.hostname.clone();
-        let transfers = Transfers::new(hostname, Box::new(cluster.clone()), volumes.clone(), users);
+        let transfers = Transfers::new(
+            hostname,
+            Box::new(cluster.clone()),
+            volumes.clone(),
+            users,
+            room.clone(),
+        );
         let transfers = Arc::new(transfers);
         let effects = Effects {
             cluster: cluster.clone(),
@@ -181,6 +199,7 @@ impl Backend {
             history,
             cluster,
             volumes,
+            room,
             cluster_events: Arc::new(EventLog::with_limit(MAX_EVENTS)),
             disk_conflicts: watch::Sender::default(),
             watchdog: watch::Sender::default(),

@@ -32,6 +32,8 @@ pub enum Input {
     LeftVolumes,
     /// The volumes that lack the expected data.
     UnexpectedVolumes,
+    /// The files that are set aside.
+    SetAside,
     /// The containers that hang.
     HungContainers,
     /// The hardware watchdog's status.
@@ -153,6 +155,13 @@ fn subscribe(backend: &Backend, manager: Option<&Manager>, inputs: &[Input]) -> 
             Input::UnexpectedVolumes => {
                 let changed = |volumes: volumes::Volumes| async move {
                     volumes.unexpected_changed().await;
+                    Some(((), volumes))
+                };
+                stream::unfold(backend.runtime.volumes().clone(), changed).boxed()
+            }
+            Input::SetAside => {
+                let changed = |volumes: volumes::Volumes| async move {
+                    volumes.set_aside_changed().await;
                     Some(((), volumes))
                 };
                 stream::unfold(backend.runtime.volumes().clone(), changed).boxed()

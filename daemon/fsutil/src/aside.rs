@@ -69,18 +69,26 @@ pub fn note(path: &Path) -> Result<()> {
 /// # Errors
 /// If there is no note, or it can't be read.
 pub fn is_older(path: &Path, age: Duration) -> Result<bool> {
-    let text = std::fs::read(path)?;
     if age.is_zero() {
-        return Ok(true);
+        return std::fs::read(path).map(|_| true);
     }
+    Ok(age_of(path)? >= age)
+}
+
+/// The time since a note was made.
+///
+/// # Errors
+/// If there is no note, or it can't be read.
+pub fn age_of(path: &Path) -> Result<Duration> {
+    let text = std::fs::read(path)?;
     let Some(before) = Note::parse(&String::from_utf8_lossy(&text)) else {
-        return note(path).map(|()| false);
+        return note(path).map(|()| Duration::ZERO);
     };
     let now = before.at(boot(), uptime());
     if now.age >= before.age.saturating_add(SAVE_INTERVAL) {
         now.save(path);
     }
-    Ok(now.age >= age.as_secs())
+    Ok(Duration::from_secs(now.age))
 }
 
 /// The id of the board's current boot.

@@ -6,6 +6,7 @@
 mod access;
 mod archives;
 mod attributes;
+mod keeping;
 mod listing;
 mod packing;
 mod put_back;
@@ -151,15 +152,26 @@ impl FileTree {
     /// # Errors
     /// If a path is invalid, missing or taken.
     pub fn change(&self, change: &FileChange) -> Result<(), Error> {
+        self.change_keeping(change, None)
+    }
+
+    /// The same, but deleted entries go to the tree `aside`.
+    ///
+    /// # Errors
+    /// As [`Self::change`].
+    pub fn change_keeping(&self, change: &FileChange, aside: Option<&Self>) -> Result<(), Error> {
         match change {
             FileChange::MakeFolder(path) => names(path)
                 .and_then(|names| self.make_folder(&names))
                 .map(drop)
                 .map_err(failed(path)),
-            FileChange::Remove(path) => self.remove(path).map_err(failed(path)),
+            FileChange::Remove(path) => self
+                .unlink(path, aside)
+                .and_then(|folder| sync(&folder))
+                .map_err(failed(path)),
             FileChange::RemoveAll(paths) => {
                 for path in paths {
-                    match self.unlink(path) {
+                    match self.unlink(path, aside) {
                         Err(error)
                             if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
                         removed => drop(removed.map_err(failed(path))?),
@@ -185,16 +197,14 @@ impl FileTree {
         Ok(nix::unistd::syncfs(File::open(top.path())?)?)
     }
 
-    fn remove(&self, path: &str) -> io::Result<()> {
-        sync(&self.unlink(path)?)
-    }
-
     /// Deletes an entry, and returns its folder.
-    fn unlink(&self, path: &str) -> io::Result<Folder> {
+    fn unlink(&self, path: &str, aside: Option<&Self>) -> io::Result<Folder> {
         let (folder, at) = self.entry(path)?;
-        match at.symlink_metadata()?.is_dir() {
-            true => fs::remove_dir_all(&at)?,
-            false => fs::remove_file(&at)?,
+        let is_folder = at.symlink_metadata()?.is_dir();
+        match aside {
+            Some(aside) => aside.keep_entry(self, &names(path)?, &at)?,
+            None if is_folder => fs::remove_dir_all(&at)?,
+            None => fs::remove_file(&at)?,
         }
         Ok(folder)
     }

@@ -276,6 +276,16 @@ impl OperationSpec {
         }
     }
 
+    /// The restore that the operation undoes.
+    pub fn undoes(&self) -> Option<&OperationId> {
+        match self {
+            Self::Restore(Restore { undoes, .. }) | Self::RestoreApp(RestoreApp { undoes, .. }) => {
+                undoes.as_ref()
+            }
+            _ => None,
+        }
+    }
+
     /// The app of an operation that has parts.
     pub fn app(&self) -> Option<&str> {
         match self {

@@ -22,6 +22,9 @@ pub struct RestoreWish {
     /// The place to ask. If the first place is away or lacks the backup, the second place is asked too.
     #[serde(default)]
     pub place: BackupPlace,
+    /// Of an app: volumes that stay as they are.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without: Vec<String>,
 }
 
 impl From<RestoreSubject> for RestoreWish {
@@ -30,6 +33,7 @@ impl From<RestoreSubject> for RestoreWish {
             subject,
             snapshot: None,
             place: BackupPlace::First,
+            without: Vec::new(),
         }
     }
 }
@@ -48,6 +52,8 @@ pub enum RestoreSubject {
     Lost(LostWish),
     /// The local volumes of an app whose board is lost.
     Continue(ContinueWish),
+    /// The files that a restore has replaced.
+    Undo(crate::UndoWish),
 }
 
 /// The restore of one volume.
@@ -117,11 +123,39 @@ pub struct RestorePlan {
     pub board: Option<String>,
     /// The operations to start.
     pub operations: Vec<OperationSpec>,
+    /// For an app that the cluster has forgotten: the request that has to precede the operations.
+    pub recall: Option<AppRecall>,
+    /// A removed app whose current version is to be deployed after the operations.
+    pub redeploy: Option<String>,
     /// True if an app's data will be of two moments: a volume keeps today's files, or another app shares a
     /// restored volume.
     pub is_partial: bool,
+    /// The volumes of an app that other apps mount too. The user may want to leave those as they are.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub shared_volumes: Vec<String>,
     /// What the user has to know before agreeing.
     pub notices: Vec<RestoreNotice>,
+}
+
+/// The request for an app's compose file and secrets, from a backup of the whole cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppRecall {
+    /// The app's name.
+    pub app: String,
+    /// The time of the backup of its data. The version that ran then comes back.
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub time: model::Timestamp,
+    /// The place that has the snapshots.
+    pub place: BackupPlace,
+    /// The IDs of the cluster's snapshots, in the order in which they are tried.
+    pub states: Vec<String>,
+}
+
+impl AppRecall {
+    /// The most snapshots that are tried.
+    pub const MAX_STATES: usize = 3;
 }
 
 impl RestorePlan {
@@ -202,6 +236,14 @@ pub enum RestoreNoticeKind {
     NewerFiles,
     /// The changes that the restore discards.
     Discarded,
+    /// The app had other secrets at the time of the backup.
+    OtherSecrets,
+    /// The number of files that go.
+    FilesGo,
+    /// The replaced files are set aside, so the action can be undone.
+    SetAside,
+    /// No undo is possible.
+    NoUndo,
     /// A kind of a later release.
     #[default]
     #[serde(other)]

@@ -34,8 +34,14 @@ struct StoredFile {
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct StoredRecord {
-    replaced_images: BTreeMap<String, IgnoredAny>,
+    replaced_images: BTreeMap<String, StoredImage>,
     data: BTreeMap<String, BTreeMap<String, String>>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct StoredImage {
+    image: String,
 }
 
 impl VersionContents {
@@ -61,6 +67,11 @@ impl VersionContents {
     /// True if the version's deployment has replaced an image, and recorded that image's digest.
     pub fn has_replaced_images(&self) -> bool {
         !self.record.replaced_images.is_empty()
+    }
+
+    /// Those images, which a rollback to the version before needs.
+    pub fn into_replaced_images(self) -> impl Iterator<Item = String> {
+        self.record.replaced_images.into_values().map(|one| one.image)
     }
 
     /// For each service, the volumes and folders that it writes to, by their paths in the container.

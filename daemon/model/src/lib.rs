@@ -110,6 +110,7 @@ pub use storage::exclusions::Exclusions;
 pub use storage::gone_volume::GoneVolume;
 pub use storage::local_volume::*;
 pub use storage::replicated_volume::*;
+pub use storage::set_aside::*;
 pub use storage::volume_files::*;
 
 pub use backups::app_update::*;

@@ -20,6 +20,10 @@ pub struct ServiceReferences {
     pub images: BTreeSet<String>,
     /// Names of volumes with templates filled in; `*` is the number of any slot.
     pub volumes: BTreeSet<String>,
+    /// The images of the apps' kept versions, which only go if their room is needed. A leader of the previous
+    /// release does not name them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept_images: Option<BTreeSet<String>>,
 }
 
 impl ServiceReferences {

@@ -126,6 +126,7 @@ mod standalone;
 mod trust;
 mod turns;
 mod two_boards;
+mod undo;
 mod update;
 mod visitors;
 mod volume_move;

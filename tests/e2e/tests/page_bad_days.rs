@@ -86,13 +86,15 @@ fn has_its_data(lab: &Lab, app: &str) -> Result<()> {
 
 fn a_good_day(project: &Project<'_>, browser: &mut Browser) -> Result<()> {
     project.inside("pi-hole_web", "echo spoilt >/data/note")?;
-    counting(browser, "restore an app", 4, |browser| {
+    counting(browser, "restore an app", 5, |browser| {
         follow(browser, "/apps/pi-hole")?;
         follow(browser, "/apps/pi-hole/data")?;
         browser.click("#restore-app > summary")?;
         browser.sees("Take the whole app back to")?;
         audit(browser, "app-data")?;
         browser.click("[value=restore-app]")?;
+        browser.sees("newer than this backup, and will go")?;
+        browser.click("[value=restore-app-after-loss]")?;
         page::is_done(browser)
     })?;
     has_its_data(project.lab, "pi-hole")?;

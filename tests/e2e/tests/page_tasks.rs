@@ -52,7 +52,7 @@ const TASKS: [(&str, usize, Task); 20] = [
     ("see volumes and sizes", 1, see_volumes),
     ("replicate a volume", 4, replicate),
     ("set up and check backups", 8, set_up_backups),
-    ("browse and restore a backup", 8, restore),
+    ("browse and restore a backup", 9, restore),
     ("move a volume", 4, move_a_volume),
     ("add a secret", 3, add_a_secret),
     ("log in to a registry", 4, log_in),
@@ -298,6 +298,7 @@ fn restore(owner: &mut Owner<'_>) -> Result<()> {
     browser.click("#replace summary")?;
     browser.click("#replace [value=scale]")?;
     browser.click("[value=replace]")?;
+    browser.click("[value=replace-anyway]")?;
     page::is_done(&mut owner.browser)?;
     owner.browser.click("[value=scale]")?;
     settled(owner.lab, owner.board, "blog_db", 1)?;

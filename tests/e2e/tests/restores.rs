@@ -83,17 +83,36 @@ fn an_app_is_of_one_moment_whichever_step_loses_its_power() -> Result<()> {
     let mut late = Vec::new();
     for (edition, (stage, number)) in (1..).zip(cuts) {
         let change = format!(
-            "psql -c 'UPDATE edition SET number = {edition}' && echo {edition} | tee /photos/edition /photos/1.jpg"
+            "psql -c 'UPDATE edition SET number = {edition}' && echo {edition} | tee /photos/edition /photos/1.jpg /photos/new-{edition}.jpg"
         );
         in_web(project, &change)?;
+        let newer_photos = in_web(project, "md5sum /photos/*")?;
+
         let restoring = spawn(board, "restore --app album --yes")?;
-        if !cut_at(lab, (edition, stage), lab.board(number))? {
+        if !cut_at(lab, (2 * edition - 1, stage), lab.board(number))? {
             late.push((stage, number));
         }
         exits_with(lab, restoring, 0).with_context(|| format!("board-{number} lost power while {stage}"))?;
         assert_eq!(in_web(project, "psql -Atc 'SELECT number FROM edition'")?, "0");
         assert_eq!(in_web(project, "md5sum /photos/*")?, photos);
         check_starts(&seen)?;
+
+        // The write reaches a file that the restore has shared with the replaced volume.
+        in_web(project, "echo scribbled >>/photos/2.jpg")?;
+        let restore = crate::undo::newest(lab, board, "restore of album_photos, album_rows")?;
+        let undoing = spawn(board, &format!("undo {restore} --yes"))?;
+        cut_at(lab, (2 * edition, stage), lab.board(number))?;
+        exits_with(lab, undoing, 0)
+            .with_context(|| format!("board-{number} lost power in an undo, while {stage}"))?;
+        assert_eq!(
+            in_web(project, "psql -Atc 'SELECT number FROM edition'")?,
+            edition.to_string()
+        );
+        assert_eq!(in_web(project, "md5sum /photos/*")?, newer_photos);
+        check_starts(&seen)?;
+
+        let undo = crate::undo::newest(lab, board, "restore of album_photos, album_rows")?;
+        command(board, &format!("undo {undo} --delete --yes")).ok()?;
     }
     // The last steps may take less time than a cut.
     ensure!(

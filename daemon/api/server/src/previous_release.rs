@@ -31,6 +31,8 @@ pub(crate) async fn knowledge_for_restore(state: &ApiState) -> Result<Knowledge,
     });
 
     let input = RestoreInput {
+        set_aside: Vec::new(),
+        installed: std::collections::BTreeMap::new(),
         nodes: peers.call(Target::Leader, calls::nodes()).await?,
         apps: peers.call(Target::Leader, calls::apps()).await?,
         services: shared(peers.call(Target::Leader, calls::services()).await?),

@@ -11,9 +11,9 @@ use controllers::image_sharing::boards_that_are_up;
 use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
     alert_addresses, alerts, app_stores, cluster_events, conditions, data_disks, hangs, held_containers,
-    held_volumes, image_checks, image_cleanup, image_names, images_of_copies, leaderless_alerts,
-    leftover_volumes, memory_pressure, moved_volumes, name_servers, operations, records, releases, remote,
-    route_names, sign_in, time_zone, usage_history,
+    held_volumes, image_checks, image_names, images_of_copies, leaderless_alerts, leftover_volumes,
+    memory_pressure, moved_volumes, name_servers, operations, records, releases, remote, room, route_names,
+    sign_in, time_zone, usage_history,
 };
 use dataplane::Network;
 use deployer::{commits, newer_files};
@@ -97,11 +97,12 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_board("moved disks",                 &[Disks],                     data_disks::forget_moved);
     loops.on_board("volumes that wait",           &[Session, NodeState],        held_volumes::release);
     loops.on_board("volumes of removed tasks",    &[LeftVolumes],               leftover_volumes::follow);
+    loops.on_board("files that are set aside",    &[SetAside],                  room::follow_set_aside);
     loops.graceful("moved volumes",               &[Seconds(60)],               moved_volumes::follow);
 
     loops.on_board("image names",                 &[Session],                   image_names::follow);
     loops.on_board("images of standby copies",    &[Seconds(30)],               images_of_copies::follow);
-    loops.graceful("unused images",               &[Seconds(30)],               image_cleanup::follow);
+    loops.graceful("unused images",               &[Seconds(30)],               room::follow_images);
 }
 
 /// Loops that read events from the kernel, the LAN or containerd. Their other inputs are their arguments.

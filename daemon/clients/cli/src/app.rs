@@ -16,6 +16,8 @@ mod rollout;
 mod upgrade;
 mod wishes;
 
+pub(crate) use manage::deploy_again;
+
 use crate::operation::{carry_out, follow_to_success};
 use crate::question::confirm;
 use crate::{Noun, Output};

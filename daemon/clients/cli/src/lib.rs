@@ -27,6 +27,7 @@ mod takeover;
 mod terminal;
 mod token;
 mod top;
+mod undo;
 mod update;
 mod volume;
 
@@ -90,6 +91,9 @@ pub enum Command {
         #[command(flatten)]
         socket: Socket,
     },
+    /// Take back a restore, a deletion of files, or the removal of an app.
+    #[command(after_help = undo::EXAMPLES)]
+    Undo(undo::Undo),
     /// List the boards' disks, and use USB or NVMe disks for volumes and backups.
     #[command(after_help = disk::EXAMPLES)]
     Disk(Noun<disk::Command>),
@@ -155,6 +159,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         Command::Files { command, socket } => {
             runtime.block_on(Box::pin(files::run(command, &socket.client()?)))
         }
+        Command::Undo(asked) => runtime.block_on(Box::pin(undo::run(asked))),
         Command::Balance(asked) => runtime.block_on(Box::pin(balance::run(asked))),
         Command::Takeover(asked) => runtime.block_on(Box::pin(takeover::run(asked))),
         Command::Status(options) => runtime.block_on(Box::pin(status::run(options))),

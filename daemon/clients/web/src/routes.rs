@@ -369,7 +369,7 @@ async fn upload_folder(
     let query = httpd::Query::read(query.as_deref());
     let change = FileChange::MakeFolder(query.text_or_empty("path").to_owned());
     engine
-        .call(management::api::change_files(&node, &volume, &change))
+        .call(management::api::change_files(&node, &volume, None, &change))
         .await?;
     Ok(Json(UploadStatus {
         received: 0,

@@ -12,6 +12,7 @@ pub mod files;
 pub mod put_back;
 pub mod shutdown;
 pub mod token;
+pub mod undo;
 pub mod update;
 pub mod usage;
 pub mod volume;

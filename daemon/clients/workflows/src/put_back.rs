@@ -1,6 +1,7 @@
 //! Puts a file or folder back from a backup, while the volume's apps keep running.
 //!
-//! A file passes through the client as an upload. Anything else is an operation.
+//! A file passes through the client as an upload, unless it replaces a file: only an operation sets that file
+//! aside. Anything else is an operation too.
 
 use crate::backup::{Settings, snapshots};
 use crate::files::Place;
@@ -58,7 +59,7 @@ pub async fn begin(api_client: &ApiClient, volume: &Place, wanted: Wanted<'_>) -
         bail!("this backup does not contain {from}: check the name, or choose an earlier backup");
     };
     let replace = wanted.if_present == IfPresent::Over;
-    if listing["Kind"] == "file" {
+    if listing["Kind"] == "file" && !(replace && is_trusted(api_client, volume).await?) {
         let request = snapshots::read_request(&settings, "file", saved, &from);
         upload(api_client, volume, &request, &to, replace).await?;
         return Ok(Begun::File(to));
@@ -73,6 +74,12 @@ pub async fn begin(api_client: &ApiClient, volume: &Place, wanted: Wanted<'_>) -
         replace,
         is_repair: false,
     }))
+}
+
+/// True if the volume's board may read the backups, which an operation needs.
+async fn is_trusted(api_client: &ApiClient, volume: &Place) -> Result<bool, Error> {
+    let node: model::Node = api_client.get(&format!("/nodes/{}", volume.node)).await?;
+    Ok(node.is_trusted())
 }
 
 /// The path that the backup's entry gets.

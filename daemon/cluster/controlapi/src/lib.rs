@@ -69,6 +69,7 @@ mod request;
 pub mod restores;
 pub mod review;
 mod routes;
+pub mod saved_apps;
 pub mod secrets_configs;
 mod service_names;
 pub mod services;

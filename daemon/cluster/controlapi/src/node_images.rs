@@ -1,5 +1,6 @@
 //! Images that a node keeps for services, and those that it pulls for services that may come to it with a replicated volume.
 
+use management::{AppVersion, VersionContents};
 use model::{Node, NodeId, Task, TaskState};
 use spec::ServiceReferences;
 use state::View;
@@ -13,7 +14,32 @@ pub fn references(view: &View) -> ServiceReferences {
     let earlier = changes
         .flat_map(|change| &change.services)
         .filter_map(|member| member.previous.as_deref());
-    ServiceReferences::of(view.services().map(|service| &**service).chain(earlier), &nodes)
+
+    let versions = view
+        .configs()
+        .filter(|config| {
+            config
+                .spec
+                .labels
+                .as_ref()
+                .and_then(AppVersion::of_config)
+                .is_some()
+        })
+        .filter_map(|config| VersionContents::of_config(&config.spec));
+    let of_apps = view
+        .apps()
+        .flat_map(|app| &app.images)
+        .map(|one| one.image.clone());
+
+    ServiceReferences {
+        kept_images: Some(
+            versions
+                .flat_map(VersionContents::into_replaced_images)
+                .chain(of_apps)
+                .collect(),
+        ),
+        ..ServiceReferences::of(view.services().map(|service| &**service).chain(earlier), &nodes)
+    }
 }
 
 /// Names of images that run on other nodes with a replicated volume of which this node has a copy: if theirs is lost, it takes over.

@@ -247,6 +247,15 @@ impl PublicView {
         self.0.view.registry_login(registry)
     }
 
+    /// The actions that can be undone.
+    pub fn undoable(&self) -> Vec<management::Undoable> {
+        // The page polls this list, which is mostly empty.
+        if crate::restores::set_aside(&self.0).is_empty() {
+            return Vec::new();
+        }
+        crate::restores::undo::list(&self.reveal_restore_input())
+    }
+
     /// The input of the chooser of backups.
     pub fn reveal_restore_input(&self) -> crate::restores::RestoreInput {
         crate::restores::input(&self.0)

@@ -116,6 +116,8 @@ pub enum Request {
     UseCopy(String, NodeId),
     /// Lets the tasks of a local volume or folder start without its lost copies.
     StartEmpty(String),
+    /// Gives a forgotten app its version and secrets back.
+    RecallApp(Box<crate::saved_apps::SavedApp>),
     /// Changes image names for a node.
     ImageNames(NodeId, NameChange),
     /// Changes the certificates of routes, or their sources.
@@ -269,6 +271,7 @@ impl Request {
             Self::CancelOperation(id) => operations::cancel(view, &id, now),
             Self::UseCopy(name, node) => local_volumes::use_copy(view, reports, &name, &node, now),
             Self::StartEmpty(name) => local_volumes::start_empty(view, reports, &name, now),
+            Self::RecallApp(saved) => saved.recall(view, now),
             Self::ImageNames(node, change) => image_names::change(view, &node, &change, now),
             Self::Https(change) => change.decide(view, now),
             Self::Alerts(change) => change.decide(view, now),
@@ -301,6 +304,7 @@ impl Request {
             | Self::CreateOperation(..)
             | Self::CancelOperation(_)
             | Self::UseCopy(..)
+            | Self::RecallApp(_)
             | Self::StartEmpty(_) => CommitMode::Claimed,
             Self::UpdateCluster(..)
             | Self::SetFloatingAddress(_)

@@ -75,6 +75,19 @@ pub fn begin_restore(
     Ok((input.me, *recovery.unwrap_or_default(), saved))
 }
 
+/// The store of a restored copy, which is of no use for a restore afterwards.
+///
+/// # Errors
+/// If the store can't be read.
+pub fn read_cluster_copy(folder: &Path) -> anyhow::Result<View> {
+    let mut saved = View::default();
+    edit_copy(folder, |view, _| {
+        saved = view.clone();
+        Some(Transaction::new())
+    })?;
+    Ok(saved)
+}
+
 /// Gives the cluster the name and the join key of the new cards, so that their boards can join. A key that was replaced stays invalid.
 fn adopt_card(node: &Node, folder: &Path) -> anyhow::Result<()> {
     let own = node.membership.borrow().clone();

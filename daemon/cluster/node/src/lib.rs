@@ -59,7 +59,7 @@ mod takeover;
 pub mod trust;
 mod uplink;
 
-pub use cluster_copy::{begin_restore, write_cluster_copy};
+pub use cluster_copy::{begin_restore, read_cluster_copy, write_cluster_copy};
 pub use config::{Advertise, Config};
 pub use life::Life;
 pub use node::Node;

@@ -103,7 +103,7 @@ fn format_of_operation(operation: &Operation) -> Format {
         _ => {}
     }
 
-    if let OperationSpec::RepairFiles(_) = operation.spec {
+    if matches!(operation.spec, OperationSpec::RepairFiles(_)) || operation.spec.undoes().is_some() {
         return Format::Facts;
     }
     if matches!(

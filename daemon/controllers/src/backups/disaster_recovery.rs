@@ -492,7 +492,11 @@ async fn restore_intact<'a>(
     Err(error)
 }
 
-async fn restore_files(repository: &Repository, saved: &Snapshot, folder: &Path) -> Result<(), Error> {
+pub(super) async fn restore_files(
+    repository: &Repository,
+    saved: &Snapshot,
+    folder: &Path,
+) -> Result<(), Error> {
     let own = folder.to_owned();
     run_blocking(move || empty(&own))
         .await
@@ -515,7 +519,7 @@ async fn restore_files(repository: &Repository, saved: &Snapshot, folder: &Path)
     )))
 }
 
-fn check_formats(folder: &Path) -> anyhow::Result<()> {
+pub(super) fn check_formats(folder: &Path) -> anyhow::Result<()> {
     match std::fs::read(folder.join(FORMATS)) {
         // Backups of earlier releases lack the file.
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),

@@ -8,6 +8,7 @@
 //!        ├─ cluster: a manager's store and keys
 //!        └─ restore: volumes
 //!  checkpoint: the volumes that a step need not save again after a restart
+//!  recall: a forgotten app gets its version and secrets back
 //!  disaster_recovery: this board becomes the manager of a saved cluster
 //! ```
 
@@ -23,6 +24,7 @@ mod on_leader;
 mod places;
 mod process;
 mod put_back;
+mod recall;
 mod requests;
 mod restore;
 mod save;
@@ -33,9 +35,9 @@ pub(crate) use on_leader::LeaderSteps;
 pub(crate) use places::Places;
 pub(crate) use requests::repository_of;
 
-use crate::ClusterAccess;
 use crate::lines::lines;
 use crate::volume_users::{Users, pause};
+use crate::{ClusterAccess, Room};
 use backup::job::Work;
 use backup::{Depth, Retention};
 use barriers::Barriers;
@@ -57,6 +59,7 @@ pub struct Backups {
     places: Places,
     runtime: Runtime,
     users: Users,
+    room: Room,
     /// Admits one job at a time.
     slot: BackupSlot,
     /// The barriers at which this board's backups wait for other boards.
@@ -69,6 +72,7 @@ impl Backups {
         places: Places,
         runtime: Runtime,
         users: Users,
+        room: Room,
         slot: BackupSlot,
     ) -> Self {
         Self {
@@ -76,6 +80,7 @@ impl Backups {
             places,
             runtime,
             users,
+            room,
             slot,
             barriers: Barriers::default(),
         }
@@ -124,7 +129,7 @@ impl Backups {
             }
             BackupAction::Restore => {
                 let operation = request.operation.clone();
-                let restoring = Restoring::of_request(self, operation, request, repository).await?;
+                let restoring = Restoring::of_request(self, operation, request, None, repository).await?;
                 Ok(lines(move |lines| async move {
                     let _turn = turn;
                     let lost = restoring.run(&lines).await.map_err(|error| error.to_string())?;

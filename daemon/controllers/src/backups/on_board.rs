@@ -70,7 +70,12 @@ impl Backups {
         if let Some(reason) = self.runtime.volumes().mount_obstacle(&request.volume) {
             return Err(Error::Unavailable(reason));
         }
-        let restoring = Restoring::of_request(self, Some(operation.clone()), request, repository).await?;
+        let undoes = match step {
+            BackupStep::Restore { restore, .. } => restore.undoes.clone(),
+            _ => None,
+        };
+        let restoring =
+            Restoring::of_request(self, Some(operation.clone()), request, undoes, repository).await?;
         Box::pin(restoring.run(&lines)).await.map(drop)
     }
 

@@ -4,6 +4,7 @@ use super::answer::Answer;
 use super::process::Process;
 use super::{Backups, Repository, requests};
 use crate::lines::Lines;
+use crate::{Need, Room};
 use backup::job::{Job, Work};
 use backup::{Measured, Restored, Reuse, StagedRestore};
 use executor::StepContext;
@@ -11,7 +12,7 @@ use fsutil::threads::run_blocking;
 use futures::future::join;
 use httpd::body;
 use management::{BackupStep, Progress, PutBack, StepOutput, StepRepository};
-use model::{NodeId, Notice, VOLUMES_PATH, size_in_words};
+use model::{AsideCause, NodeId, Notice, OperationId, VOLUMES_PATH, size_in_words};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use server::Error;
@@ -52,10 +53,12 @@ impl Backups {
                 scratch: folder.clone(),
             },
         };
-        let fetching = |lines| fetch(&repository, restore, spec, lines);
+        let fetching = |lines| fetch(&repository, &self.room, restore, spec, lines);
         let done = match Box::pin(self.follow_fetch(context, &step, fetching)).await {
             Ok(output) if spec.is_repair => repair(&files, source, spec, output).await,
-            Ok(output) => move_in(&files, source, spec).await.map(|()| output),
+            Ok(output) => move_in(&files, source, spec, Some(context.operation.clone()))
+                .await
+                .map(|()| output),
             Err(error) => Err(error),
         };
         let ended = run_blocking(move || volumes.end_put_back(&folder));
@@ -94,12 +97,17 @@ fn saved_path(spec: &PutBack) -> PathBuf {
 /// Checks the room, and writes the entry into the restore's folder.
 async fn fetch(
     repository: &Repository,
+    room: &Room,
     restore: StagedRestore,
     spec: &PutBack,
     lines: Lines,
 ) -> Result<(), Error> {
     let measuring = repository.job(Work::Measure(vec![restore.clone()]));
-    let measured: Measured = run(&measuring, &spec.volume, &lines).await?;
+    let mut measured: Measured = run(&measuring, &spec.volume, &lines).await?;
+    if let Some(shortage) = measured.shortages.first().filter(|_| !restore.alone) {
+        room.make(&restore.folder, Need::Bytes(shortage.needed)).await;
+        measured = run(&measuring, &spec.volume, &lines).await?;
+    }
     if let Some(shortage) = measured.shortages.first() {
         return Err(Error::Conflict(format!(
             "{} needs {}, and the disk of {} has room for {}, so nothing was changed. Put back a smaller folder, delete files, or move the \
@@ -153,7 +161,7 @@ async fn repair(
     });
 
     if preparing.await? {
-        move_in(files, source, spec).await?;
+        move_in(files, source, spec, None).await?;
         output.notes.push(format!("{} is repaired", spec.to));
     } else {
         output.notes.push(format!(
@@ -165,13 +173,30 @@ async fn repair(
 }
 
 /// Can't be cancelled: the renames take little time, and half of them would leave a mixture.
-async fn move_in(files: &VolumeFiles, source: PathBuf, spec: &PutBack) -> Result<(), Error> {
-    let (from, to, replace) = (spec.from.clone(), spec.to.clone(), spec.replace);
-    let moved = files.with(move |tree| match source.symlink_metadata() {
-        Ok(_) => tree.put_back(&source, &to, replace),
-        Err(_) => Err(Error::Invalid(format!(
-            "the backup of {from} is damaged: choose another backup"
-        ))),
+/// The replaced files are set aside as the action `undo`.
+async fn move_in(
+    files: &VolumeFiles,
+    source: PathBuf,
+    spec: &PutBack,
+    undo: Option<OperationId>,
+) -> Result<(), Error> {
+    let PutBack {
+        from, to, replace, ..
+    } = spec.clone();
+    let moved = files.run(move |files| {
+        if source.symlink_metadata().is_err() {
+            return Err(Error::Invalid(format!(
+                "the backup of {from} is damaged: choose another backup"
+            )));
+        }
+
+        let Some(id) = undo.filter(|_| replace) else {
+            return files.access(|tree| tree.put_back(&source, &to, replace, None));
+        };
+        let cause = AsideCause::Replacement { path: to.clone() };
+        files.keeping(&id, cause, |tree, aside| {
+            tree.put_back(&source, &to, replace, aside)
+        })
     });
     moved.await
 }

@@ -132,6 +132,14 @@ pub(super) fn with_retention(request: BackupRequest, cluster: &ClusterView) -> B
             .flatten()
             .map(|backup| backup.snapshot.clone()),
     );
+
+    let set_aside = controlapi::restores::set_aside(cluster);
+    protected.extend(
+        set_aside
+            .iter()
+            .filter_map(|(_, entry)| entry.snapshot().map(str::to_owned)),
+    );
+
     BackupRequest {
         days,
         weeks,

@@ -8,6 +8,7 @@
 use super::process::Process;
 use super::{Backups, Repository};
 use crate::lines::Lines;
+use crate::{Need, Room};
 use backup::job::Work;
 use backup::{Measured, Reuse, Shortage, Staged, StagedRestore, StagingState};
 use fsutil::threads::run_blocking;
@@ -19,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use server::Error;
 use server::backend::backups::BackupRequest;
-use volumes::{StagingArea, VolumeError, Volumes};
+use volumes::{RestoreOrigin, StagingArea, VolumeError, Volumes};
 
 /// How often files are fetched before a swap, while shared files keep changing.
 const MAX_ROUNDS: usize = 4;
@@ -41,6 +42,7 @@ pub(super) struct Wanted {
     replace: bool,
     partial: bool,
     excluded: Exclusions,
+    undoes: Option<OperationId>,
 }
 
 impl Wanted {
@@ -51,6 +53,7 @@ impl Wanted {
             replace: restore.replace,
             partial: restore.partial,
             excluded: restore.excluded.clone(),
+            undoes: restore.undoes.clone(),
         }
     }
 
@@ -58,9 +61,18 @@ impl Wanted {
         &self.subject[2]
     }
 
+    fn origin(&self) -> RestoreOrigin {
+        let [snapshot, path, _] = &self.subject;
+        RestoreOrigin {
+            snapshot: snapshot.clone(),
+            source: model::data_name(path).unwrap_or_default().to_owned(),
+            undoes: self.undoes.clone(),
+        }
+    }
+
     /// Refuses to replace a volume by a damaged backup, unless the user has agreed.
     fn check_lost(&self, lost: &[String]) -> Result<(), Error> {
-        if lost.is_empty() || self.partial || !self.replace {
+        if lost.is_empty() || self.partial || !self.replace || self.undoes.is_some() {
             return Ok(());
         }
         Err(Error::Invalid(format!(
@@ -112,6 +124,11 @@ impl Pending {
         }
     }
 
+    /// The area of complete files, which keeps today's files where the snapshot has lost its own.
+    fn complete_area(&self, staged: &Staged) -> StagingArea {
+        self.area.clone().lacking(&in_volume(&staged.restored.lost))
+    }
+
     fn receipt(&self, staged: &Staged) -> String {
         json!(Receipt {
             subject: self.wanted.subject.clone(),
@@ -150,7 +167,14 @@ impl Share {
             let area = self
                 .volumes
                 .staging_area(self.operation.as_ref(), wanted.volume(), wanted.replace)?
-                .keeping(wanted.excluded.clone());
+                .keeping(wanted.excluded.clone())
+                .with_origin(wanted.origin());
+            if area.is_replicated && wanted.undoes.is_some() {
+                return Err(VolumeError::Invalid(format!(
+                    "{} is a replicated volume now, so its restore can't be undone",
+                    area.name
+                )));
+            }
             match read_receipt(area.swapped_receipt().as_deref(), &wanted) {
                 Some(staged) => self.done.push((area.name, staged)),
                 None if area.is_exposed() && self.goal == Goal::Pass(StagingPass::Fetch) => {}
@@ -178,16 +202,17 @@ impl Share {
             (Some(id), Goal::Pass(StagingPass::Seal)) => {
                 let local = all.filter(|(one, _)| !one.area.is_replicated);
                 let (areas, receipts): (Vec<_>, Vec<_>) = local
-                    .map(|(one, staged)| (one.area.clone(), one.receipt(staged)))
+                    .map(|(one, staged)| (one.complete_area(staged), one.receipt(staged)))
                     .unzip();
                 match areas.is_empty() {
                     true => Ok(()),
                     false => self.volumes.seal_restore(id, &areas, &receipts.join("\n")),
                 }
             }
-            (_, Goal::Replace | Goal::Pass(StagingPass::Swap)) => {
-                all.try_for_each(|(one, staged)| self.volumes.swap_staged(&one.area, &one.receipt(staged)))
-            }
+            (_, Goal::Replace | Goal::Pass(StagingPass::Swap)) => all.try_for_each(|(one, staged)| {
+                self.volumes
+                    .swap_staged(&one.complete_area(staged), &one.receipt(staged))
+            }),
             _ => Ok(()),
         }
     }
@@ -207,6 +232,7 @@ impl Share {
 pub(super) struct Restoring {
     share: Share,
     repository: Repository,
+    room: Room,
     board: String,
 }
 
@@ -217,6 +243,7 @@ impl Restoring {
         backups: &Backups,
         operation: Option<OperationId>,
         request: BackupRequest,
+        undoes: Option<OperationId>,
         repository: Repository,
     ) -> Result<Self, Error> {
         model::check_data_name(&request.volume).map_err(Error::Invalid)?;
@@ -250,6 +277,7 @@ impl Restoring {
             subject: [request.snapshot, request.path, request.volume],
             replace: request.replace,
             partial: request.partial,
+            undoes,
         };
         Self::begin(backups, operation, vec![wanted], goal, repository).await
     }
@@ -275,6 +303,7 @@ impl Restoring {
         Ok(Self {
             share: begun.map_err(|error| Error::Conflict(error.to_string()))?,
             repository,
+            room: backups.room.clone(),
             board: backups.hostname().to_owned(),
         })
     }
@@ -353,12 +382,23 @@ impl Restoring {
         let Some(first) = incomplete.first() else {
             return Ok(());
         };
-        self.on_disk(|share| share.pending.iter().for_each(|one| one.area.empty_trash()))
-            .await?;
-        let work = Work::Measure(incomplete.iter().map(|one| one.job()).collect());
-        let measured: Measured = self.run_job(work, &first.area.name, lines).await?;
+        self.on_disk(|share| {
+            share.volumes.finish_set_aside();
+            share.pending.iter().for_each(|one| one.area.empty_trash());
+        })
+        .await?;
+
+        let work = || Work::Measure(incomplete.iter().map(|one| one.job()).collect());
+        let mut measured: Measured = self.run_job(work(), &first.area.name, lines).await?;
         for (one, lost) in incomplete.iter().zip(&measured.lost) {
             one.wanted.check_lost(lost)?;
+        }
+
+        if !measured.shortages.is_empty() {
+            for shortage in &measured.shortages {
+                self.make_room(&incomplete, shortage).await;
+            }
+            measured = self.run_job(work(), &first.area.name, lines).await?;
         }
         match measured.shortages.first() {
             Some(shortage) => Err(Error::Invalid(no_room(&incomplete, shortage, &self.board))),
@@ -366,11 +406,28 @@ impl Restoring {
         }
     }
 
+    async fn make_room(&self, measured: &[&Pending], shortage: &Shortage) {
+        let first = shortage
+            .restores
+            .first()
+            .and_then(|position| measured.get(*position));
+        // Nothing on the board's own disks makes room in a replicated volume.
+        let Some(Pending { wanted, area }) = first.filter(|one| !one.area.is_replicated) else {
+            return;
+        };
+
+        let need = match wanted.undoes.clone() {
+            Some(action) => Need::BytesForUndo(shortage.needed, action),
+            None => Need::Bytes(shortage.needed),
+        };
+        self.room.make(&area.files(), need).await;
+    }
+
     /// Stages what each pending volume lacks.
     async fn fetch(&self, states: Vec<StagingState>, lines: &Lines) -> Result<Vec<Staged>, Error> {
         let mut all = Vec::new();
         for (one, state) in self.share.pending.iter().zip(states) {
-            let staged = match state {
+            let mut staged = match state {
                 StagingState::Current(staged) => staged,
                 StagingState::Incomplete | StagingState::Changed => {
                     let area = one.area.clone();
@@ -381,6 +438,11 @@ impl Restoring {
                 }
             };
             one.wanted.check_lost(&staged.restored.lost)?;
+
+            // An undo takes only the unchanged files from the snapshot, and its seal fails if one of those is lost.
+            if one.wanted.undoes.is_some() {
+                staged.restored.lost.clear();
+            }
             all.push(staged);
         }
         Ok(all)

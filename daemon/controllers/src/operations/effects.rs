@@ -49,7 +49,11 @@ impl Board for Effects {
             Action::Stop(transfer) => self.transfers.stop_users(operation, kept, &transfer).await,
             Action::Sync(transfer) => self.transfers.copy_at_rest(context, kept, &transfer).await,
             Action::Settle { committed } => self.transfers.settle(operation, kept, committed).await,
-            Action::RemoveVolumes(volumes) => self.transfers.remove_volumes(volumes).await,
+            Action::RemoveVolumes(volumes) => {
+                self.transfers
+                    .remove_volumes(operation, volumes, request.removed_app)
+                    .await
+            }
 
             Action::Pull(names) => {
                 let login = request.registry_auth.as_ref();

@@ -73,6 +73,9 @@ impl Leader for LocalLeader {
             step.action.clone(),
         );
         request.registry_auth = login_for(manager, &operation.id, step);
+        if let OperationSpec::RemoveApp(spec) = &operation.spec {
+            request.removed_app = Some(spec.app.clone());
+        }
         if let Action::Backup(work) = &step.action {
             if node.is_none() {
                 let steps = LeaderSteps(&backend.backups);

@@ -13,7 +13,7 @@ mod settle;
 mod tests;
 
 use crate::volume_users::{Held, Users};
-use crate::{ClusterAccess, VolumeAccess};
+use crate::{ClusterAccess, Room, VolumeAccess};
 use async_trait::async_trait;
 use bytes::Bytes;
 use containers::Cluster as _;
@@ -65,6 +65,7 @@ pub struct Transfers {
     boards: Box<dyn Boards>,
     volumes: VolumeAccess,
     users: Users,
+    room: Room,
     /// Copies have their own threads, so that a board that stalls holds up nothing else.
     threads: ThreadPool,
 }
@@ -75,12 +76,14 @@ impl Transfers {
         boards: Box<dyn Boards>,
         volumes: VolumeAccess,
         users: Users,
+        room: Room,
     ) -> Self {
         Self {
             hostname,
             boards,
             volumes,
             users,
+            room,
             threads: ThreadPool::new("volume transfers", THREADS),
         }
     }

@@ -1,6 +1,7 @@
 //! The files of volumes that come to this board, or into a replicated volume.
 
 use super::{THREAD_TIMEOUT, Transfers, Unsettled};
+use crate::Need;
 use appliance::board::Space;
 use backup::Report;
 use backup::copy::{Known, Received, receive};
@@ -15,7 +16,6 @@ use server::Error;
 use server::backend::Stream;
 use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 use volumes::move_decisions::{check_name, check_room, copy_again_at_rest, copy_again_in_use};
 use volumes::{Side, VolumeError, Volumes};
@@ -138,6 +138,17 @@ impl Transfers {
         if let Some(into) = &transfer.into {
             let mounted = self.volumes.direct().wait_until_mounted(into).await;
             mounted.map_err(|error| Error::Unavailable(error.to_string()))?;
+        }
+
+        // Nothing on the board's own disks makes room in a replicated volume.
+        if transfer.into.is_none() {
+            let disk = transfer.disk.clone();
+            let folder = self
+                .volumes
+                .on_disk(move |volumes| Ok(volumes.disk_for_new(disk.as_deref())));
+            if let Some(folder) = folder.await? {
+                self.room.make(&folder, Need::Bytes(transfer.bytes)).await;
+            }
         }
 
         let wanted = transfer.clone();
@@ -263,8 +274,7 @@ fn make_folders(
             Ok(())
         });
     let folder = staged.first().map(|one| one.folder.as_path());
-    let made =
-        made.and_then(|()| folder.map_or(Ok(()), |folder| make_room(volumes, transfer, folder, board)));
+    let made = made.and_then(|()| folder.map_or(Ok(()), |folder| check_space(transfer, folder, board)));
     if made.is_err() {
         staged
             .iter()
@@ -273,22 +283,14 @@ fn make_folders(
     made.map(|()| staged)
 }
 
-/// Refuses volumes for which this board has no room, also once the old files of moved volumes are gone.
-fn make_room(volumes: &Volumes, transfer: &Transfer, folder: &Path, board: &str) -> Result<(), VolumeError> {
+/// Refuses volumes for which the file system of `folder` has no room.
+fn check_space(transfer: &Transfer, folder: &Path, board: &str) -> Result<(), VolumeError> {
     let place = if transfer.into.is_some() {
         "the new volume"
     } else {
         board
     };
-    let check = || {
-        Space::of(folder).map_or(Ok(()), |Space { total, free }| {
-            check_room(place, transfer.bytes, free, total)
-        })
-    };
-    // They are on the board's own disks, and make no room in a replicated volume.
-    if transfer.into.is_none() && check().is_err() {
-        let discarded = volumes.discard_moved(Duration::ZERO);
-        discarded.map_err(|error| VolumeError::Failed(format!("freeing space: {error}")))?;
-    }
-    check()
+    Space::of(folder).map_or(Ok(()), |Space { total, free }| {
+        check_room(place, transfer.bytes, free, total)
+    })
 }

@@ -23,9 +23,10 @@ const CHUNK_SIZE: usize = 256 << 10;
 impl Transfers {
     /// Adds up the room that volumes take.
     pub(crate) async fn measure(&self, names: Vec<String>) -> Result<StepOutput, Error> {
+        let room = self.room.for_new_volumes().await?;
         let measured = self.volumes.on_disk(move |volumes| {
             let mut output = StepOutput {
-                room: volumes.room(),
+                room,
                 memory: available_memory().unwrap_or_default(),
                 ..StepOutput::default()
             };

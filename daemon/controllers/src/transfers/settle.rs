@@ -122,11 +122,20 @@ impl Transfers {
         drop(tokio::task::spawn_blocking(move || volumes.empty_trash()));
     }
 
-    /// Removes volumes. The step is retried while containers still have them.
-    pub(crate) async fn remove_volumes(&self, names: Vec<String>) -> Result<StepOutput, Error> {
-        let removed = self
-            .volumes
-            .on_disk(move |volumes| names.iter().try_for_each(|name| volumes.remove(name, true)));
+    /// Removes volumes. Those of a removed `app` are set aside. The step is retried while containers still have them.
+    pub(crate) async fn remove_volumes(
+        &self,
+        id: &OperationId,
+        names: Vec<String>,
+        app: Option<String>,
+    ) -> Result<StepOutput, Error> {
+        let id = id.clone();
+        let removed = self.volumes.on_disk(move |volumes| {
+            names.iter().try_for_each(|name| match &app {
+                Some(app) => volumes.remove_with_undo(name, &id, app),
+                None => volumes.remove(name, true),
+            })
+        });
         removed
             .await
             .map_err(|error| Error::Unavailable(error.to_string()))?;

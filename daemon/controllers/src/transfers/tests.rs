@@ -97,12 +97,9 @@ impl Board {
         let volumes = Volumes::open(state.path(), Arc::default());
         let users = containers.users(&volumes, state.path());
         let hostname = link.own_id.to_owned();
-        let transfers = Transfers::new(
-            hostname,
-            Box::new(link.clone()),
-            VolumeAccess::new(volumes),
-            users,
-        );
+        let volumes = VolumeAccess::new(volumes);
+        let room = Room::new(volumes.clone(), state.path().to_owned(), None);
+        let transfers = Transfers::new(hostname, Box::new(link.clone()), volumes, users, room);
 
         Self {
             state,

@@ -1,7 +1,7 @@
 //! Removes anonymous volumes of removed tasks: the surplus of crash loops at once, the others when the data partition is nearly full.
 
-use crate::Backend;
 use crate::access::references;
+use crate::{Backend, Need};
 use appliance::board::Space;
 use node::loop_inputs::Inputs;
 use server::Error;
@@ -37,6 +37,10 @@ async fn clean_up(backend: &Backend) -> Result<bool, Error> {
     if leftovers.is_empty() || !is_full && surplus(&leftovers).is_empty() {
         return Ok(!leftovers.is_empty());
     }
+
+    // The other files that can go are worth less, as no backup may have a leftover.
+    backend.room.make(&folder, Need::Headroom).await;
+
     let references = references::of_services(&backend.cluster).await?;
     let removed = backend.volumes.on_disk(move |volumes| {
         remove(&volumes, leftovers, &references, &folder);

@@ -1,8 +1,8 @@
-//! Removes images that nobody needs when the card gets full (`room` decides which), and notes when images are used.
+//! Removes images that nobody needs (`room` decides which), and notes when images are used.
 
 use crate::neighbours::Sources;
 use crate::records;
-use crate::room::{Candidate, Space, surplus};
+use crate::room::{Candidate, Surplus, choose};
 use crate::{Images, Reference, content};
 use containerd_client::services::v1::Image as Record;
 use exec::Error;
@@ -64,39 +64,57 @@ impl Images {
         Ok(labels.get(USED_LABEL).and_then(|text| text.parse().ok()))
     }
 
-    /// Removes images that nobody needs while more than `limit` percent of the card are used. An image that a user made or loaded goes
+    /// Removes images that nobody needs. An image that a user made or loaded goes
     /// only if another board keeps it: a registry that got it by a push may have lost it since.
     ///
     /// # Errors
     /// If containerd can't be asked.
     pub async fn make_room(
         &self,
-        space: Space,
-        limit: u8,
+        surplus: Surplus,
         needed: &NeededImages,
         now: Timestamp,
     ) -> Result<(), Error> {
         let mut images = self.records_by_id().await?;
-        let sources = self.sources().await;
-        let mut candidates = Vec::new();
-        for (id, named) in &images {
-            let is_needed = needed.include(id, named);
-            match self.candidate(id, named, is_needed, &sources).await {
-                Ok(candidate) => candidates.push(candidate),
-                Err(error) => tracing::debug!(image = id, %error, "an image can't be read"),
-            }
-        }
-        for id in surplus(&candidates, space, limit, now) {
+        let candidates = self.candidates(&images, needed).await;
+
+        for id in choose(&candidates, surplus, now).0 {
             let named = images.remove(&id).unwrap_or_default();
             for record in &named {
                 records::remove(&self.client, &record.name).await?;
             }
             let name = named.first().map_or(id.as_str(), |record| record.name.as_str());
             let name = Reference::parse(name).map_or_else(|_| id.clone(), |name| name.familiar());
-            tracing::info!(image = %name, %id, "removed an unused image: the card is nearly full");
+            tracing::info!(image = %name, %id, ?surplus, "removed an unused image");
             self.publish("delete", &id, &name);
         }
         Ok(())
+    }
+
+    /// The bytes that [`Self::make_room`] can free.
+    ///
+    /// # Errors
+    /// If containerd can't be asked.
+    pub async fn unused_bytes(&self, needed: &NeededImages, now: Timestamp) -> Result<u64, Error> {
+        let candidates = self.candidates(&self.records_by_id().await?, needed).await;
+        Ok(choose(&candidates, Surplus::Bytes(u64::MAX), now).1)
+    }
+
+    async fn candidates(
+        &self,
+        images: &BTreeMap<String, Vec<Record>>,
+        needed: &NeededImages,
+    ) -> Vec<Candidate> {
+        let sources = self.sources().await;
+        let mut candidates = Vec::new();
+        for (id, named) in images {
+            let is_needed = needed.include(id, named);
+            match self.candidate(id, named, is_needed, &sources).await {
+                Ok(candidate) => candidates.push(candidate),
+                Err(error) => tracing::debug!(image = id, %error, "an image can't be read"),
+            }
+        }
+        candidates
     }
 
     /// The ids of the images on this board that are needed.

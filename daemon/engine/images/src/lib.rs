@@ -8,7 +8,7 @@
 //!          ├─ push ── registry
 //!          ├─ load, save, commit, list (what users ask for) ── names (in the cluster's store)
 //!          ├─ builds (what BuildKit reads of images, and what it has built)
-//!          ├─ cleanup (what nobody needs goes when the card gets full) ── room
+//!          ├─ cleanup (what nobody needs goes) ── room
 //!          └─ records (names) ── layers (unpacked by extract), content (manifests, configs) ── containerd
 //! ```
 //! A registry is only asked for what no board has, and for a name's digest before the manifest, because registries count requests for
@@ -64,7 +64,7 @@ pub use distribution::{Resolved, Unconfirmed};
 pub use names::NameStore;
 pub use neighbours::{ContentRef, ContentStream, Held, Neighbour, Neighbours, Route, SharedImage, Turn};
 pub use registry::{Authority, Config, Credentials, Proxy, registry_of};
-pub use room::Space;
+pub use room::{Space, Surplus};
 
 use bytes::Bytes;
 use containerd::Client;

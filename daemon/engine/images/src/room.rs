@@ -1,4 +1,4 @@
-//! Decides which images go when a card gets full: of those that nobody needs, the ones that were used longest ago. Pure.
+//! Decides which images go: of those that nobody needs, the ones that were used longest ago. Pure.
 
 use jiff::SignedDuration;
 use model::{LocalLayer, Timestamp};
@@ -8,6 +8,18 @@ use std::collections::{BTreeSet, HashMap};
 const RECENT: SignedDuration = SignedDuration::from_hours(1);
 /// So many percent below the limit is room enough.
 const MARGIN: u8 = 10;
+
+/// An image that nobody has needed for so long goes even if the card has room.
+const EXPIRY: SignedDuration = SignedDuration::from_hours(14 * 24);
+
+/// The unused images that are to go.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Surplus {
+    /// As many as free so many bytes.
+    Bytes(u64),
+    /// Those that nothing has used for two weeks.
+    Expired,
+}
 
 /// The size of a card and the part of it that is free, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,9 +31,10 @@ pub struct Space {
 }
 
 impl Space {
-    /// True if more than this part of the card is used.
-    pub fn is_above(self, percent: u8) -> bool {
-        self.used_above(percent) > 0
+    /// The images that have to go; none unless more than `limit` percent of the card are used.
+    pub fn surplus(self, limit: u8) -> Option<Surplus> {
+        let wanted = self.used_above(limit.saturating_sub(MARGIN));
+        (self.used_above(limit) > 0).then_some(Surplus::Bytes(wanted))
     }
 
     /// The bytes that are used beyond this part of the card.
@@ -45,14 +58,15 @@ pub(crate) struct Candidate {
     pub is_elsewhere: bool,
 }
 
-/// The ids of images that go now, in this order. None unless more than `limit` percent of the card are used.
-pub(crate) fn surplus(images: &[Candidate], space: Space, limit: u8, now: Timestamp) -> Vec<String> {
-    if !space.is_above(limit) {
-        return Vec::new();
-    }
-    let wanted = space.used_above(limit.saturating_sub(MARGIN));
+/// The ids of images that go now, in this order, and the bytes that this frees.
+pub(crate) fn choose(images: &[Candidate], surplus: Surplus, now: Timestamp) -> (Vec<String>, u64) {
+    let (wanted, rest) = match surplus {
+        Surplus::Bytes(bytes) => (bytes, RECENT),
+        Surplus::Expired => (u64::MAX, EXPIRY),
+    };
+
     // A use far in the future was noted while the clock was ahead. For a year perhaps, such images would stay on a full card.
-    let is_recent = |image: &Candidate| now.duration_since(image.last_use).abs() < RECENT;
+    let is_recent = |image: &Candidate| now.duration_since(image.last_use).abs() < rest;
     let may_go = |image: &&Candidate| !image.is_needed && image.is_elsewhere && !is_recent(image);
     let mut holders: HashMap<&str, usize> = HashMap::new();
     for layer in images.iter().flat_map(|image| &image.layers) {
@@ -83,7 +97,7 @@ pub(crate) fn surplus(images: &[Candidate], space: Space, limit: u8, now: Timest
         }
         chosen.push(image.id.clone());
     }
-    chosen
+    (chosen, freed)
 }
 
 #[cfg(test)]
@@ -113,7 +127,19 @@ mod tests {
     }
 
     fn going(images: &[Candidate], space: Space) -> String {
-        surplus(images, space, 85, Timestamp::from_second(100 * HOUR).unwrap()).join(" ")
+        let now = Timestamp::from_second(100 * HOUR).unwrap();
+        let chosen = space.surplus(85).map(|surplus| choose(images, surplus, now).0);
+        chosen.unwrap_or_default().join(" ")
+    }
+
+    #[test]
+    fn an_image_expires_after_two_weeks_without_use() {
+        let images = [image("old", 0, &[("a", 7)]), image("newer", 48, &[("b", 9)])];
+        let now = Timestamp::from_second(15 * 24 * HOUR).unwrap();
+        assert_eq!(
+            choose(&images, Surplus::Expired, now),
+            (vec!["old".to_owned()], 7)
+        );
     }
 
     #[test]

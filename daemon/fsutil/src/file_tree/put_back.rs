@@ -34,7 +34,7 @@ impl Pair<'_> {
     fn check_replaceable(&self) -> io::Result<()> {
         match self.present.as_ref().is_some_and(Metadata::is_dir) && !self.restored.is_dir() {
             true => Err(crate::root::invalid(
-                "it is a folder now, and a file in the backup. Rename the folder, or put the backup beside today's files".to_owned(),
+                "it is a folder now, and was a file: rename the folder, and try again".to_owned(),
             )),
             false => Ok(()),
         }
@@ -65,6 +65,8 @@ struct Pass<'a> {
     tree: &'a FileTree,
     /// The path of the current entry, which is the failed entry after an error.
     names: Vec<OsString>,
+    /// Gets the files that the visits replace.
+    aside: Option<&'a FileTree>,
     visit: fn(&Pair<'_>) -> io::Result<()>,
     /// Called for each entered folder after its entries, with the restored folder's metadata.
     leave: fn(&Folder, &Metadata) -> io::Result<()>,
@@ -88,6 +90,11 @@ impl Pass<'_> {
             target,
             present,
         };
+        if let Some(aside) = self.aside
+            && pair.present.as_ref().is_some_and(|present| !present.is_dir())
+        {
+            aside.keep_link(self.tree, &self.names, target)?;
+        }
         (self.visit)(&pair)?;
         if !pair.are_folders() {
             return Ok(());
@@ -147,10 +154,17 @@ impl FileTree {
     }
 
     /// Moves the file, link or folder `source` to a path. With `replace`, its files replace those of the same names. Other files always stay.
+    /// The replaced files go to the tree `aside`.
     ///
     /// # Errors
     /// If the path has other files and `replace` is false, or a file would replace a folder. Nothing is changed then.
-    pub fn put_back(&self, source: &Path, path: &str, replace: bool) -> Result<(), Error> {
+    pub fn put_back(
+        &self,
+        source: &Path,
+        path: &str,
+        replace: bool,
+        aside: Option<&Self>,
+    ) -> Result<(), Error> {
         let names = names(path).map_err(failed(path))?;
         let (name, above) = names
             .split_last()
@@ -159,25 +173,46 @@ impl FileTree {
             });
         let parent = self.make_folder(above).map_err(failed(path))?;
         let target = parent.at(&name);
-        let pass = |visit, leave| Pass {
+        let pass = |aside, visit, leave| Pass {
             tree: self,
             names: names.clone(),
+            aside,
             visit,
             leave,
         };
         match renameat2(AT_FDCWD, source, AT_FDCWD, &target, RenameFlags::RENAME_NOREPLACE) {
             Ok(()) => {}
             Err(nix::errno::Errno::EEXIST) if replace => {
-                pass(|pair| pair.check_replaceable(), |_, _| Ok(())).run(source, &target)?;
-                pass(|pair| pair.replace(), restore_metadata).run(source, &target)?;
+                pass(None, |pair| pair.check_replaceable(), |_, _| Ok(())).run(source, &target)?;
+                pass(aside, |pair| pair.replace(), restore_metadata).run(source, &target)?;
             }
             // A power cut may have come between an earlier attempt's rename and its report.
             Err(nix::errno::Errno::EEXIST) => {
-                pass(|pair| pair.check_is_back(), |_, _| Ok(())).run(source, &target)?;
+                pass(None, |pair| pair.check_is_back(), |_, _| Ok(())).run(source, &target)?;
             }
             Err(error) => return Err(failed(path)(error.into())),
         }
         sync(&parent).map_err(failed(path))
+    }
+
+    /// Moves all entries of the folder `kept` back to their paths. Today's folders keep their owners and modes.
+    /// Files that have taken those paths since go to the tree `aside`.
+    ///
+    /// # Errors
+    /// If a file would replace a folder. Nothing is changed then.
+    pub fn take_back(&self, kept: &Path, aside: Option<&Self>) -> Result<(), Error> {
+        let top = self.folder(&[]).map_err(failed(""))?;
+        let target = top.at(".".as_ref());
+        let pass = |aside, visit, leave| Pass {
+            tree: self,
+            names: Vec::new(),
+            aside,
+            visit,
+            leave,
+        };
+
+        pass(None, |pair| pair.check_replaceable(), |_, _| Ok(())).run(kept, &target)?;
+        pass(aside, |pair| pair.replace(), |folder, _| sync(folder)).run(kept, &target)
     }
 }
 
@@ -225,7 +260,7 @@ mod tests {
             }
             FileTree::at(&self.at("volume"))
                 .unwrap()
-                .put_back(&self.at("restored"), path, replace)
+                .put_back(&self.at("restored"), path, replace, None)
         }
 
         fn assert_is_back(&self, path: &str) {

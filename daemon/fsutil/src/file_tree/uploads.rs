@@ -142,7 +142,7 @@ impl FileTree {
 
     /// Deletes what is left of an upload, if anything is.
     pub(super) fn discard_unfinished(&self, upload: &FileUpload) {
-        let _ = self.unlink(&unfinished(upload));
+        let _ = self.unlink(&unfinished(upload), None);
         self.remove_empty_uploads();
     }
 

@@ -13,9 +13,10 @@ use crate::catalog::{AppIcon, CatalogEntry, CatalogPage, StoreSpec, StoreStatus}
 use crate::compose::{ComposeInput, ComposeOutput, ComposePlan, ComposeProject};
 use crate::places::HoldRelease;
 use crate::{
-    AppStatus, BalanceProposal, BundleManifest, ClusterUsage, DeployedService, Deployment, DeploymentReview,
-    GitCommit, GitSettings, ImageUpdateStatus, Operation, OperationSpec, RestoreClusterPlan,
-    RestoreClusterRequest, RestorePlan, RestoreWish,
+    AppRecall, AppStatus, BalanceProposal, BundleManifest, ClusterUsage, DeployedService, Deployment,
+    DeploymentReview, GitCommit, GitSettings, ImageUpdateStatus, Operation, OperationSpec, OutlookWish,
+    RestoreClusterPlan, RestoreClusterRequest, RestoreNotice, RestorePlan, RestoreWish, UndoOutcome,
+    UndoWish, Undoable,
 };
 use call::routes;
 use model::alert::{AlertOptions, AlertPing, AlertStatus, AlertTarget, TestResult};
@@ -170,12 +171,23 @@ routes! {
     /// Acts on a disk of a node's board.
     Admin POST "/bramble/nodes/{id}/disks/{disk}" change_node_disk(id, disk) with (DiskAction) -> ();
 
+    // === Undo ===
+
+    /// The restores, put-backs, deletions and removals whose files are set aside on boards that answer, the newest first.
+    Admin GET "/bramble/undo" undoable() -> Vec<Undoable>;
+    /// Undoes such an action.
+    Admin POST "/bramble/undo" undo() with (UndoWish) -> UndoOutcome;
+    /// Deletes an action's files for good.
+    Admin POST "/bramble/undo/delete" delete_set_aside() with (UndoWish) -> ();
+    /// Says how many files an action would take, and whether it could be undone. Changes nothing.
+    Admin PUT "/bramble/undo/outlook" undo_outlook() with (OutlookWish) -> Vec<RestoreNotice>;
+
     // === Files ===
 
     /// The entry at a path of a board's volume, and of a folder the next 500 entries whose names contain `search`. Links are never followed. `unsorted` is faster for reading all pages.
     Admin GET "/bramble/nodes/{id}/files/{volume}" list_files(id, volume; path: &str, after: Option<&str>, search: Option<&str>, unsorted: bool) -> FileListing;
-    /// Makes a folder, renames or deletes entries, or sets an entry's attributes.
-    Admin POST "/bramble/nodes/{id}/files/{volume}" change_files(id, volume) with (FileChange) -> ();
+    /// Makes a folder, renames or deletes entries, or sets an entry's attributes. With `undo`, an ID as for an operation, deleted entries are set aside.
+    Admin POST "/bramble/nodes/{id}/files/{volume}" change_files(id, volume; undo: Option<&str>) with (FileChange) -> ();
     /// The bytes of a file, or at most `length` bytes from `offset`.
     Admin GET "/bramble/nodes/{id}/files/{volume}/content" read_file(id, volume; path: &str, offset: Option<u64>, length: Option<u64>) -> Value;
     /// Writes the body at `offset`, and puts the file in place once it has `size` bytes. Without `offset`, only the status. `replace` is `any`, or the time of the file to replace. `mode` is decimal, and `owner` is `UID:GID`.
@@ -203,6 +215,8 @@ routes! {
     Admin POST "/bramble/board/backup" backup_work() with (Value) -> Value;
     /// Chooses the backups for a restore, and changes nothing. To agree to the plan, start its operations.
     Admin PUT "/bramble/restores/plan" plan_restore() with (RestoreWish) -> RestorePlan;
+    /// Takes the version and the secrets of a forgotten app from a backup of the cluster, as a plan asks. Deploys nothing.
+    Admin POST "/bramble/restores/recall" recall_app() with (AppRecall) -> ();
     /// Says what the restore of a cluster would do, and changes nothing.
     Admin POST "/bramble/board/restore-cluster/plan" plan_cluster_restore() with (RestoreClusterRequest) -> RestoreClusterPlan;
     /// Makes the board the manager of a saved cluster, and returns the operation that brings the rest back. If that cluster is running, the operation only brings back what is missing.

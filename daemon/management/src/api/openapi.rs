@@ -58,6 +58,8 @@ admin GET /bramble/board/usage-history | Between nodes: the usage figures that t
 admin GET /bramble/containers | Between nodes: the standalone containers.
 admin POST /bramble/containers/create | Between nodes: creates a standalone container.
 admin PUT /bramble/restores/choose | Between nodes: has the leader plan a restore.
+admin PUT /bramble/board/outlook | Between nodes: what an action would take out of a volume of the board.
+admin POST /bramble/board/set-aside | Between nodes: brings back files that the board has set aside, or deletes them.
 admin POST /bramble/containers/discard | Between nodes: removes the containers of abandoned attempts.
 admin GET /bramble/images/{name} | Between nodes: the image that the board has under a name.";
 

@@ -1,6 +1,6 @@
 //! Restores as operations: of volumes, which are staged and then swapped, and of a file or folder within a volume.
 
-use model::{AppSnapshot, BackupPlace, Exclusions, MountPoint, NodeId, VolumeId};
+use model::{AppSnapshot, BackupPlace, Exclusions, MountPoint, NodeId, OperationId, VolumeId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -62,6 +62,8 @@ pub struct Restore {
     /// In a step: the paths that today's labels exclude from backups. Their files stay as they are.
     #[serde(skip_serializing_if = "Exclusions::is_empty")]
     pub excluded: Exclusions,
+    /// As in [`crate::RestoreApp`].
+    pub undoes: Option<OperationId>,
     /// As in [`crate::RestoreApp`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub passed_over: Vec<AppSnapshot>,

@@ -153,6 +153,9 @@ pub struct StepRequest {
     /// The repository of a backup step. It is not stored either, and only trusted boards get it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repository: Option<crate::StepRepository>,
+    /// The app whose volumes the step removes. The board sets those aside for an undo.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removed_app: Option<String>,
 }
 
 impl StepRequest {
@@ -164,6 +167,7 @@ impl StepRequest {
             action,
             registry_auth: None,
             repository: None,
+            removed_app: None,
         }
     }
 }

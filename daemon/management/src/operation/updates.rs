@@ -48,6 +48,10 @@ pub struct RestoreApp {
     /// Of an app's unfinished restore: the volumes that lack files, as their backups are damaged.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub damaged: Vec<String>,
+    /// The restore that this operation undoes. The volumes get the files that the boards have set aside, and
+    /// the snapshots, which are those of that restore, only supply the files that it had left unchanged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undoes: Option<OperationId>,
 }
 
 /// How far an [`UpdateApp`] or a [`RestoreApp`] has come.

@@ -304,6 +304,9 @@ pub struct VolumeInventory {
     /// board's release keeps no marks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retired_marks: Option<BTreeSet<String>>,
+    /// The files that the board keeps for an undo.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub set_aside: Vec<crate::SetAside>,
     /// The volumes by name.
     pub volumes: BTreeMap<String, InventoryEntry>,
 }

@@ -9,4 +9,5 @@ pub(crate) mod exclusions;
 pub(crate) mod gone_volume;
 pub(crate) mod local_volume;
 pub(crate) mod replicated_volume;
+pub(crate) mod set_aside;
 pub(crate) mod volume_files;

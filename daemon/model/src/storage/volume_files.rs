@@ -154,6 +154,19 @@ pub enum FileChange {
     SetAttributes(String, FileAttributes),
 }
 
+impl FileChange {
+    /// The change as an action whose files can be set aside; none unless it deletes.
+    pub fn as_deletion(&self) -> Option<crate::AsideCause> {
+        let path = match self {
+            Self::Remove(path) => path.clone(),
+            Self::RemoveAll(paths) if paths.len() == 1 => paths.first()?.clone(),
+            Self::RemoveAll(paths) => format!("{} and more", paths.first()?),
+            Self::MakeFolder(_) | Self::Rename(..) | Self::SetAttributes(..) => return None,
+        };
+        Some(crate::AsideCause::Deletion { path })
+    }
+}
+
 /// One request of an upload. The path, the size and the time identify the upload, so a client resumes by asking with the same three.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileUpload {

@@ -13,8 +13,8 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The files of one volume. Between two accesses nothing of a local or replicated volume is open, so the volume can move or fail over.
 #[derive(Clone)]
 pub struct VolumeFiles {
-    volumes: Volumes,
-    name: String,
+    pub(super) volumes: Volumes,
+    pub(super) name: String,
     /// The files of a volume with driver options. Their mount lasts as long as this value.
     mounted: Option<Arc<FileTree>>,
 }

@@ -17,7 +17,7 @@ pub(super) const STAGING_HOME: &str = ".bramble-restore";
 /// The entries of a board's folder that are neither saved nor replaced.
 pub const KEPT_IN_PLACE: [&str; 2] = [STAGING_HOME, "lost+found"];
 const LEAVING: &str = "leaving";
-const LEFT: &str = "left";
+pub(super) const LEFT: &str = "left";
 
 /// True once the folder may have been changed.
 pub(super) fn has_begun(sealed: &Path) -> bool {
@@ -35,6 +35,8 @@ pub(super) fn swap(sealed: &Path, folder: &Path) -> Result<()> {
     let folder: &Path = &pinned;
     if !left.try_exists()? {
         fs::create_dir_all(&leaving)?;
+        // An undo gives the folder this owner and mode back.
+        copy_access(&folder.metadata()?, &leaving)?;
         sync(sealed)?;
         move_entries(folder, &leaving, sealed)?;
         fs::rename(&leaving, &left)?;
@@ -142,6 +144,9 @@ mod tests {
             let restarted = open();
             restarted.settle(&id, committed).unwrap();
             restarted.discard_staging(&id).unwrap();
+            restarted
+                .discard_set_aside(&id, &live.display().to_string())
+                .unwrap();
             restarted.empty_trash();
             assert_eq!(names(&live), expected);
             assert!(live.join("ann/cache/1").exists());

@@ -58,7 +58,7 @@ impl SavedFolder {
         Ok(area)
     }
 
-    fn has_files(&self) -> Result<bool> {
+    pub fn has_files(&self) -> Result<bool> {
         let mut entries = fs::read_dir(&self.path)?.flatten();
         Ok(entries.any(|entry| KEPT_IN_PLACE.iter().all(|kept| entry.file_name() != *kept)))
     }

@@ -80,6 +80,7 @@ impl Volumes {
             (entry.contents, entry.created_at) =
                 (Contents::Files, entry.created_at.or(Some(model::Timestamp::MAX)));
         }
+        inventory.set_aside = self.set_aside_entries();
         // After the volumes: a move retires a mark without the lock.
         inventory.retired_marks = Some(self.shared.marks.retired());
         if inventory.volumes.len() > MAX_INVENTORY {

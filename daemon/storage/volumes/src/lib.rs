@@ -28,6 +28,7 @@
 //!          ├─ places (the card, and data disks)
 //!          ├─ files (for users who browse them), put_back (restored folders on their way in)
 //!          ├─ held (names that containers wait for), marks (the check at the mount)
+//!          ├─ set_aside (replaced and deleted files, for an undo)
 //!          └─ mount (for a container: device, fill)
 //! ```
 
@@ -52,6 +53,7 @@ mod put_back;
 mod remove;
 mod replicated;
 mod restore;
+mod set_aside;
 mod sizes;
 mod staged_restore;
 mod staging;
@@ -64,6 +66,7 @@ pub use files::VolumeFiles;
 pub use folder_swap::KEPT_IN_PLACE;
 pub use folders::FolderView;
 pub use places::prepare_disk;
+pub use set_aside::RestoreOrigin;
 pub use staging::StagingArea;
 pub use transfers::{Journal, Side};
 pub use uses::{TASK_FILE, Use, anonymous_id};
@@ -148,6 +151,7 @@ struct Shared {
     /// Names that no container begins to use.
     held: watch::Sender<HeldNames>,
     marks: marks::Marks,
+    set_aside: set_aside::Records,
     /// The data disks that were open when the links were last updated.
     linked: Mutex<BTreeSet<String>>,
     /// Held while a volume is mounted or filled, by name.
@@ -209,6 +213,7 @@ impl Volumes {
                     ..HeldNames::default()
                 }),
                 marks: marks::Marks::open(state),
+                set_aside: set_aside::Records::open(state),
                 linked: Mutex::default(),
                 mount_locks: Mutex::default(),
                 acquired: Mutex::default(),

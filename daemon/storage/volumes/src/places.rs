@@ -106,6 +106,17 @@ impl Volumes {
         Ok(disk.map_or_else(|| self.shared.volumes.clone(), |disk| disk.folder.join(FOLDER)))
     }
 
+    /// A folder on the file system that gets a new volume. `disk` is as for [`Self::begin_arrival`].
+    pub fn disk_for_new(&self, disk: Option<&str>) -> Option<PathBuf> {
+        self.home_on(disk).ok()
+    }
+
+    /// A folder on the file system that a local volume shares with other files of the board.
+    pub fn disk_of_files(&self, name: &str) -> Option<PathBuf> {
+        let volume = self.find(name)?;
+        volume.options.is_none().then(|| self.home(name))
+    }
+
     /// The bytes that new volumes may take where they go by default.
     pub fn room(&self) -> u64 {
         let space = self

@@ -1,7 +1,7 @@
 //! Removing volumes that no container uses.
 
 use super::{VolumeError, Volumes, anonymous_id, device};
-use model::Volume;
+use model::{AsideCause, OperationId, SetAside, Timestamp, Volume};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -14,6 +14,19 @@ impl Volumes {
     /// # Errors
     /// [`VolumeError`]
     pub fn remove(&self, name: &str, force: bool) -> Result<(), VolumeError> {
+        self.remove_as(name, force, None)
+    }
+
+    /// Removes a volume of an app, if it exists, and sets its files aside where that is possible.
+    ///
+    /// # Errors
+    /// [`VolumeError`]
+    pub fn remove_with_undo(&self, name: &str, id: &OperationId, app: &str) -> Result<(), VolumeError> {
+        let cause = AsideCause::Removal { app: app.to_owned() };
+        self.remove_as(name, true, Some(SetAside::new(id, name, cause, Timestamp::now())))
+    }
+
+    fn remove_as(&self, name: &str, force: bool, entry: Option<SetAside>) -> Result<(), VolumeError> {
         let lock = self.shared.lock.lock();
         match self.find(name) {
             None if force => return Ok(()),
@@ -29,6 +42,13 @@ impl Volumes {
                 users,
             });
         }
+
+        if let Some(entry) = entry
+            && let Some(open) = failed(name, self.open_entry(entry))?
+        {
+            return self.take_name(name, open.files()).map(drop);
+        }
+
         let gone = self.put_aside(name)?;
         drop(lock);
         gone.map_or(Ok(()), |gone| failed(name, discard(&gone)))
@@ -68,11 +88,15 @@ impl Volumes {
     /// Takes a volume's name away, for a caller that has the lock. Returns the folder that is left to be discarded without it: that
     /// takes as long as there are files.
     pub(crate) fn put_aside(&self, name: &str) -> Result<Option<PathBuf>, VolumeError> {
+        let aside = anonymous_id(name, &format!("{:?}", std::time::SystemTime::now()));
+        self.take_name(name, self.home(name).join(format!("{UNFINISHED}{aside}")))
+    }
+
+    /// Moves a volume's folder to `aside`, and returns that path; none if the volume is gone.
+    fn take_name(&self, name: &str, aside: PathBuf) -> Result<Option<PathBuf>, VolumeError> {
         let free = device::unmount(&self.data(name)).and_then(|()| device::check_free(&self.folder(name)));
         failed(name, free)?;
         self.retire_mark(name);
-        let aside = anonymous_id(name, &format!("{:?}", std::time::SystemTime::now()));
-        let aside = self.home(name).join(format!("{UNFINISHED}{aside}"));
         match std::fs::rename(self.folder(name), &aside) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             renamed => {

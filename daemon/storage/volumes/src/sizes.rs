@@ -29,7 +29,7 @@ impl Volumes {
             if count.is_multiple_of(FILES_PER_CHECK) && self.is_offline(name) {
                 return None;
             }
-            bytes = bytes.saturating_add(allocated(&facts) / facts.nlink().max(1));
+            bytes = bytes.saturating_add(share_of_room(&facts));
         }
         (!self.is_offline(name)).then_some(bytes)
     }
@@ -45,6 +45,11 @@ pub(super) fn room(folder: &Path) -> u64 {
     sum(folder, allocated)
 }
 
+/// The room of a file, divided among its names.
+pub(super) fn share_of_room(facts: &Metadata) -> u64 {
+    allocated(facts) / facts.nlink().max(1)
+}
+
 fn allocated(facts: &Metadata) -> u64 {
     facts.blocks().saturating_mul(512)
 }
@@ -58,7 +63,7 @@ fn sum(folder: &Path, of: fn(&Metadata) -> u64) -> u64 {
 }
 
 /// Everything below a folder that can be read, except folders.
-fn files(top: PathBuf) -> impl Iterator<Item = Metadata> {
+pub(super) fn files(top: PathBuf) -> impl Iterator<Item = Metadata> {
     let (mut current, mut folders) = (entries(top), Vec::new());
     std::iter::from_fn(move || {
         loop {

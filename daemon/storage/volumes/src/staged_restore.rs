@@ -46,15 +46,19 @@ impl Journal {
 impl Volumes {
     /// The folder with a volume's sealed files, on whichever disk. After the swap it has the old files.
     fn sealed_folder(&self, id: &OperationId, journal: &Journal, name: &str) -> std::io::Result<Pinned> {
-        let folder = journal.sealed_name(id, name);
+        self.beside(name, &journal.sealed_name(id, name))
+    }
+
+    /// A folder of the daemon's that belongs to a volume or an included folder, on whichever disk.
+    pub(super) fn beside(&self, name: &str, folder: &str) -> std::io::Result<Pinned> {
         if let Some(target) = self.saved_folder(name) {
-            return Ok(Pinned::open_private(&target.home)?.entry(&folder));
+            return Ok(Pinned::open_private(&target.home)?.entry(folder));
         }
         let found = self
             .homes()
-            .map(|home| home.join(&folder))
+            .map(|home| home.join(folder))
             .find(|folder| folder.exists());
-        Ok(Pinned::own(found.unwrap_or_else(|| self.entry(&folder))))
+        Ok(Pinned::own(found.unwrap_or_else(|| self.entry(folder))))
     }
 
     fn sealed_inode(&self, id: &OperationId, journal: &Journal, name: &str) -> Option<u64> {
@@ -105,7 +109,7 @@ impl Volumes {
             self.hold(id, journal);
         }
         drop(lock);
-        earlier.map_or(Ok(()), |earlier| self.discard_sealed(id, &earlier))
+        earlier.map_or(Ok(()), |earlier| self.discard_sealed(id, &earlier, &[]))
     }
 
     /// Keeps the complete staged files of all held volumes until [`Self::settle`].
@@ -119,10 +123,16 @@ impl Volumes {
         receipt: &str,
     ) -> Result<(), VolumeError> {
         check_apart(areas)?;
+        let mut complete = Vec::new();
         for area in areas {
-            self.prepare_restored(&area.files(), &area.name)?;
-            area.keep_excluded().map_err(|error| broken(&area.name, &error))?;
+            let failed = |error| broken(&area.name, &error);
+            let files = self.files_to_seal(area).map_err(failed)?;
+            self.prepare_restored(&files, &area.name)?;
+            let unsaved = area.keep_excluded(&files).map_err(failed)?;
+            self.prepare_entry(id, area, &files, &unsaved).map_err(failed)?;
+            complete.push(files);
         }
+
         let _lock = self.shared.lock.lock();
         let names: Vec<String> = areas.iter().map(|area| area.name.clone()).collect();
         let Some(held) = self.journals().remove(id).filter(|held| held.volumes == names) else {
@@ -140,8 +150,8 @@ impl Volumes {
             }
         }
         let mut inodes = Vec::new();
-        for area in areas {
-            let moved = area.move_out(&held.sealed_name(id, &area.name));
+        for (area, files) in areas.iter().zip(&complete) {
+            let moved = area.move_out(files, &held.sealed_name(id, &area.name));
             let found = moved.and_then(|folder| inode(&folder).ok_or(std::io::ErrorKind::NotFound.into()));
             inodes.push(found.map_err(|error| broken(&area.name, &error))?);
         }
@@ -151,7 +161,7 @@ impl Volumes {
         Ok(())
     }
 
-    /// Puts all sealed files in place, or none. What is left over is only discarded, so that no container waits for its deletion.
+    /// Puts all sealed files in place, or none. The old files are set aside, and the rest is only discarded, so that no container waits for its deletion.
     pub(super) fn settle_restore(
         &self,
         id: &OperationId,
@@ -171,6 +181,7 @@ impl Volumes {
             || sealed
                 .iter()
                 .any(|(name, staged)| is_swapped(name, *staged) || has_begun(name));
+        let mut swapped = Vec::new();
         for (name, staged) in sealed.into_iter().filter(|_| committed) {
             if name.starts_with('/') || self.saved_folder(name).is_some() {
                 self.swap_folder(id, journal, name)
@@ -187,9 +198,11 @@ impl Volumes {
                     volume = name,
                     "the restored files of a volume are no longer on this board"
                 );
+                continue;
             }
+            swapped.push(name);
         }
-        self.discard_sealed(id, journal)
+        self.discard_sealed(id, journal, &swapped)
     }
 
     fn swap_folder(&self, id: &OperationId, journal: &Journal, name: &str) -> std::io::Result<()> {
@@ -212,14 +225,24 @@ impl Volumes {
         }
     }
 
-    fn discard_sealed(&self, id: &OperationId, journal: &Journal) -> Result<(), VolumeError> {
-        let discard = |name: &String| {
+    /// `swapped`: the volumes that have their restored files.
+    fn discard_sealed(
+        &self,
+        id: &OperationId,
+        journal: &Journal,
+        swapped: &[&str],
+    ) -> Result<(), VolumeError> {
+        let discard = |name: &str| {
             // A home that is gone or replaced has no files of this restore.
-            self.sealed_folder(id, journal, name)
-                .map_or(Ok(()), |folder| throw_away(&folder))
-                .map_err(|error| broken(name, &error))
+            let Ok(sealed) = self.sealed_folder(id, journal, name) else {
+                return self.discard_set_aside(id, name);
+            };
+            self.settle_entry(id, name, &sealed, swapped.contains(&name))?;
+            throw_away(&sealed)
         };
-        journal.volumes.iter().try_for_each(discard)
+
+        let mut names = journal.volumes.iter();
+        names.try_for_each(|name| discard(name).map_err(|error| broken(name, &error)))
     }
 }
 

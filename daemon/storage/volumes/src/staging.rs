@@ -14,7 +14,7 @@ use super::folders::SavedFolder;
 use super::pinned::Pinned;
 use super::remove::{UNFINISHED, discard};
 use super::restore::broken;
-use super::{VolumeError, Volumes, anonymous_id, device, excluded, folder_names, sync};
+use super::{RestoreOrigin, VolumeError, Volumes, anonymous_id, device, excluded, folder_names, sync};
 use exec::UNFINISHED_RESTORE;
 use model::{Exclusions, OperationId, is_id};
 use serde::{Deserialize, Serialize};
@@ -43,7 +43,10 @@ pub struct StagingArea {
     last_exclusions: PathBuf,
     /// The patterns of today's labels, which no backup may have followed yet.
     exclusions: Exclusions,
-    folder: Pinned,
+    /// The paths that the snapshot has lost.
+    lost: Exclusions,
+    pub(super) origin: RestoreOrigin,
+    pub(super) folder: Pinned,
 }
 
 /// Tells a repeated step that a replicated volume has its files already.
@@ -60,6 +63,21 @@ impl StagingArea {
         Self { exclusions, ..self }
     }
 
+    /// The same area, for a restore from this origin.
+    #[must_use]
+    pub fn with_origin(self, origin: RestoreOrigin) -> Self {
+        Self { origin, ..self }
+    }
+
+    /// The same area, whose restore keeps today's files where the snapshot has lost its own: those may be the
+    /// only good copies.
+    #[must_use]
+    pub fn lacking(self, paths: &[String]) -> Self {
+        // As a pattern, a name with a star would also keep other files from being restored.
+        let lost = paths.iter().filter(|path| !path.contains('*')).collect();
+        Self { lost, ..self }
+    }
+
     /// The folder of today's files, which the staged `_data` replaces.
     pub fn live_data(&self) -> Option<PathBuf> {
         let of_board = self.target.as_ref().map(|target| target.path.clone());
@@ -73,26 +91,34 @@ impl StagingArea {
             .is_some_and(|target| target.home.starts_with(&target.path))
     }
 
-    /// Adds today's files at the paths that the labels exclude, or that the restored or the last backup has left out.
-    pub(super) fn keep_excluded(&self) -> IoResult<()> {
-        let staged = self.files().join("_data");
+    /// Adds to `files` today's files at the paths that the labels exclude, or that the restored or the last
+    /// backup has left out or lost. Returns those paths.
+    pub(super) fn keep_excluded(&self, files: &Path) -> IoResult<Exclusions> {
+        let staged = files.join("_data");
         let has_data = staged.symlink_metadata().is_ok_and(|facts| facts.is_dir());
         let Some(live) = self.live_data().filter(|_| has_data) else {
-            return Ok(());
+            return Ok(Exclusions::default());
         };
-        let restored = excluded::read(&self.files())?;
+        let restored = excluded::read(files)?;
         // A damaged volume must not prevent its own restore.
         let last = excluded::read(&self.last_exclusions).unwrap_or_default();
         let all = [&restored, &last, &self.exclusions];
         let patterns: Exclusions = all.into_iter().flat_map(Exclusions::patterns).collect();
 
         // The kept files are still unsaved at the next restore.
-        excluded::note_exclusions(&self.files(), &patterns)?;
-        let Some(target) = &self.target else {
-            return excluded::carry_over(&live, &staged, &patterns, &[]);
-        };
-        target.check_no_repository(&patterns)?;
-        excluded::carry_over(&live, &staged, &patterns, &KEPT_IN_PLACE)
+        excluded::note_exclusions(files, &patterns)?;
+        let mut skipped: &[&str] = &[];
+        if let Some(target) = &self.target {
+            target.check_no_repository(&patterns)?;
+            skipped = &KEPT_IN_PLACE;
+        }
+        excluded::carry_over(&live, &staged, &patterns, skipped)?;
+
+        // A volume that is damaged too must not prevent its own restore.
+        if let Err(error) = excluded::carry_over(&live, &staged, &self.lost, skipped) {
+            tracing::warn!(%error, volume = self.name, "keeping the files that a backup has lost failed");
+        }
+        Ok(patterns.patterns().chain(self.lost.patterns()).collect())
     }
 
     /// The folder that gets `_data` and `volume.json`.
@@ -147,10 +173,10 @@ impl StagingArea {
     }
 
     /// Moves the files into the folder of volumes, where they can take a volume's place.
-    pub(super) fn move_out(&self, name: &str) -> IoResult<PathBuf> {
+    pub(super) fn move_out(&self, files: &Path, name: &str) -> IoResult<PathBuf> {
         let folder = self.folder.with_file_name(name);
         atomicfile::remove_folder(&self.scratch())?;
-        std::fs::rename(self.files(), &folder)?;
+        std::fs::rename(files, &folder)?;
         folder.parent().map_or(Ok(()), sync).map(|()| folder)
     }
 }
@@ -270,6 +296,8 @@ impl Volumes {
             target: None,
             last_exclusions: self.folder(name),
             exclusions: Exclusions::default(),
+            lost: Exclusions::default(),
+            origin: RestoreOrigin::default(),
             folder: Pinned::own(folder),
         })
     }
@@ -291,6 +319,8 @@ impl Volumes {
             replace: true,
             last_exclusions: self.folder_exclusions(name),
             exclusions: Exclusions::default(),
+            lost: Exclusions::default(),
+            origin: RestoreOrigin::default(),
             folder: target
                 .create_area(&format!("{STAGED}{id}-{}", key(name)))
                 .map_err(|error| broken(name, &error))?,
@@ -313,7 +343,7 @@ impl Volumes {
         if area.target.is_some() {
             return Err(needs_journal(&area.name));
         }
-        area.keep_excluded().map_err(failed)?;
+        area.keep_excluded(&area.files()).map_err(failed)?;
         let folder = if area.is_replicated {
             let swap = Swap {
                 inode: inode(&area.files()),
@@ -327,7 +357,7 @@ impl Volumes {
         } else {
             let name = format!("{UNFINISHED}restored-{}", key(&area.name));
             throw_away(&area.folder.with_file_name(&name)).map_err(failed)?;
-            area.move_out(&name).map_err(failed)?
+            area.move_out(&area.files(), &name).map_err(failed)?
         };
         let put = self.put_restored(&folder, &area.name, area.replace);
         // A replicated volume's old files go with the area.
@@ -381,6 +411,9 @@ impl Volumes {
 
     /// Deletes all that restores have discarded. It takes as long as there are files.
     pub fn empty_trash(&self) {
+        for home in self.staging_homes() {
+            self.discard_unrecorded(&home);
+        }
         self.volume_homes().iter().for_each(|home| empty_trash(home));
         self.folder_homes()
             .iter()
@@ -389,6 +422,7 @@ impl Volumes {
 
     /// The same on the file system of one volume. A backup would take the hard links from there for the volume's own.
     pub fn empty_trash_beside(&self, name: &str) {
+        self.finish_set_aside();
         if let Some(folder) = self.saved_folder(name) {
             return empty_folder_trash(&folder.home);
         }

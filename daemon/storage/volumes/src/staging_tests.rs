@@ -72,13 +72,16 @@ impl Board {
         NAMES.map(|name| self.start().check_not_held(name).is_err())
     }
 
-    /// Settles twice, and checks that nothing is left of the restore.
+    /// Settles twice, and checks that nothing is left of the restore but the files that are set aside.
     fn settle(&self, committed: bool) {
         for _ in 0..2 {
             self.start().settle(&id(), committed).unwrap();
             self.start().discard_staging(&id()).unwrap();
         }
         assert_eq!(self.held(), [false; 3]);
+        for entry in self.start().set_aside_entries() {
+            self.start().discard_set_aside(&entry.id, &entry.volume).unwrap();
+        }
         self.start().empty_trash();
         let left =
             Vec::from_iter(folder_names(&self.start().shared.volumes).filter(|name| name.starts_with('.')));
@@ -159,16 +162,16 @@ fn a_committed_restore_swaps_all_volumes_wherever_it_was_cut() {
 }
 
 #[test]
-fn old_files_are_deleted_after_the_volumes_are_released() {
+fn unneeded_files_are_deleted_after_the_volumes_are_released() {
     let board = Board::new();
     board.seal();
-    board.start().settle(&id(), true).unwrap();
+    board.start().settle(&id(), false).unwrap();
     let trash = || {
         folder_names(&board.start().shared.volumes)
             .filter(|name| name.starts_with(DISCARDED))
             .count()
     };
-    assert_eq!((board.held(), trash()), ([false; 3], 2));
+    assert_eq!((board.held(), trash()), ([false; 3], 5));
     board.start().empty_trash_beside("db");
     assert_eq!(trash(), 0);
 }

@@ -248,7 +248,7 @@ impl Volumes {
             .send_modify(|held| drop(held.journals.remove(id)));
         journal.volumes.iter().for_each(|name| self.check_mark(name));
         drop(lock);
-        self.shared.changed.notify_one();
+        self.announce_set_aside();
         Ok(())
     }
 }

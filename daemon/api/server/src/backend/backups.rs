@@ -134,6 +134,8 @@ pub trait Backups: Send + Sync {
     -> Result<RestoreClusterPlan, Error>;
     /// Makes this board the manager of a saved cluster, and restarts its daemon. Returns the operation that restores the rest.
     async fn restore_cluster(&self, request: RestoreClusterRequest) -> Result<OperationId, Error>;
+    /// Has this leader take a forgotten app's version and secrets from a backup of the cluster.
+    async fn recall_app(&self, wish: management::AppRecall) -> Result<(), Error>;
     /// Has this board give up its cluster, once the restored manager with this ID is there to be joined.
     fn rejoin(&self, manager: NodeId);
     /// Answers a request of restic's REST protocol for the file of a repository that is in a folder of this board.

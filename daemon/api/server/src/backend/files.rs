@@ -4,7 +4,10 @@ use super::Stream;
 use crate::Error;
 use async_trait::async_trait;
 use bytes::Bytes;
-use model::{FileChange, FileListing, FileUpload, UnpackOptions, Unpacked, UploadStatus};
+use model::{
+    FileChange, FileListing, FileUpload, IntendedAction, OperationId, UnpackOptions, Unpacked, UploadStatus,
+    VolumeOutlook,
+};
 use std::ops::Range;
 
 /// The part of a folder that is listed.
@@ -27,8 +30,24 @@ pub trait Files: Send + Sync {
     async fn list_files(&self, volume: &str, options: ListOptions) -> Result<FileListing, Error>;
     /// Lists a path of a readable partition.
     async fn list_partition(&self, partition: &str, options: ListOptions) -> Result<FileListing, Error>;
-    /// Changes a volume's entries.
-    async fn change_files(&self, volume: &str, change: FileChange) -> Result<(), Error>;
+    /// Changes a volume's entries. Deleted entries are set aside as the action `undo`.
+    async fn change_files(
+        &self,
+        volume: &str,
+        change: FileChange,
+        undo: Option<OperationId>,
+    ) -> Result<(), Error>;
+    /// What an action would take out of a volume.
+    async fn outlook(&self, volume: String, action: IntendedAction) -> Result<VolumeOutlook, Error>;
+    /// Brings back the files that an action has taken out of a volume, as the action `undo`.
+    async fn return_set_aside(
+        &self,
+        action: OperationId,
+        volume: String,
+        undo: OperationId,
+    ) -> Result<(), Error>;
+    /// Deletes those files for good.
+    async fn delete_set_aside(&self, action: OperationId, volume: String) -> Result<(), Error>;
     /// The entries below a folder, as lines of JSON.
     async fn walk_files(&self, volume: &str, folder: String) -> Result<Stream<Bytes>, Error>;
     /// A folder as a tar archive.

@@ -10,6 +10,7 @@ use crate::routes::diagnostics::BOARD_HISTORY;
 use crate::routes::images::{ListedImage, PrunedImages};
 use crate::routes::operations::STEPS;
 use crate::routes::restores::CHOOSE_BACKUPS;
+use crate::routes::undo::{AsideOrder, BOARD_OUTLOOK, BOARD_SET_ASIDE};
 use crate::routes::usage_history::BOARD_USAGE_HISTORY;
 use crate::routes::volumes::REPLICATED_VOLUMES;
 use axum::http::Method;
@@ -441,6 +442,18 @@ pub fn restore_cluster(request: &management::RestoreClusterRequest) -> Call<mode
 /// Has a board give up its cluster for the restored one that has this manager.
 pub fn rejoin(manager: &model::NodeId) -> Call<()> {
     Call::new(Method::POST, "/bramble/board/rejoin").body(manager)
+}
+
+/// What an action would take out of a node's volume.
+pub(crate) fn outlook(volume: &str, action: model::IntendedAction) -> Call<model::VolumeOutlook> {
+    Call::new(Method::PUT, BOARD_OUTLOOK)
+        .body(&(volume, action))
+        .json()
+}
+
+/// Has a node bring back files that it has set aside, or delete them.
+pub(crate) fn order_set_aside(order: &AsideOrder) -> Call<()> {
+    Call::new(Method::POST, BOARD_SET_ASIDE).body(order)
 }
 
 /// A board's disks.

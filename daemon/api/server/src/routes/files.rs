@@ -56,9 +56,17 @@ async fn list_partition(
 async fn change(
     State(state): State<ApiState>,
     Path(volume): Path<String>,
+    query: Query,
     ExactJson(change): ExactJson<FileChange>,
 ) -> Result<(), HttpError> {
-    Ok(state.backend.change_files(&volume, change).await?)
+    let undo = query.text("undo");
+    if undo.is_some_and(|id| !model::is_id(id)) {
+        return Err(Error::invalid("invalid undo: expected 25 lowercase letters and digits").into());
+    }
+    Ok(state
+        .backend
+        .change_files(&volume, change, undo.map(Into::into))
+        .await?)
 }
 
 fn byte_count(query: &Query, name: &str) -> Result<Option<u64>, Error> {

@@ -21,6 +21,7 @@ pub(crate) mod restores;
 pub(crate) mod swarm;
 mod system;
 mod takeover;
+pub(crate) mod undo;
 mod updates;
 mod usage;
 pub(crate) mod usage_history;
@@ -89,6 +90,7 @@ pub(crate) fn routes(state: ApiState) -> Router {
         .merge(volumes::routes(&state))
         .merge(operations::routes_of_leader(&state))
         .merge(restores::routes(&state))
+        .merge(undo::routes(&state))
         .merge(compose::routes())
         .merge(floating::routes(&state))
         .merge(takeover::routes())

@@ -10,12 +10,12 @@ use crate::state::ApiState;
 use crate::{Error, previous_release};
 use axum::extract::State;
 use axum::middleware::from_fn_with_state;
-use axum::routing::put;
+use axum::routing::{post, put};
 use axum::{Json, Router};
-use controlapi::restores::{ContainerMounts, Findings, Inquiry, RestoreInput, Unplanned, choose};
+use controlapi::restores::{ContainerMounts, Findings, Inquiry, RestoreInput, Unplanned, choose, outlook};
 use httpd::HttpError;
 use httpd::body::{ExactJson, whole};
-use management::{BackupListing, RestorePlan, RestoreSubject, RestoreWish};
+use management::{AppRecall, BackupListing, RestorePlan, RestoreSubject, RestoreWish};
 use model::errdefs::Reason;
 use model::settings::backup::{REPOSITORY, key_and_access};
 use model::{BackupPlace, ClusterMark, Hidden, Secret, Snapshot};
@@ -33,6 +33,7 @@ const MAX_INQUIRIES: usize = 256;
 pub(crate) fn routes(state: &ApiState) -> Router<ApiState> {
     Router::new()
         .route(CHOOSE_BACKUPS, put(answer_board))
+        .route("/bramble/restores/recall", post(recall))
         .layer(from_fn_with_state(state.clone(), forward_to_leader))
         .route("/bramble/restores/plan", put(answer_client))
         .layer(from_fn_with_state(state.clone(), ensure_store))
@@ -76,7 +77,19 @@ async fn answer_board(
     State(state): State<ApiState>,
     ExactJson(wish): ExactJson<RestoreWish>,
 ) -> Result<Json<RestorePlan>, HttpError> {
-    Ok(Json(Box::pin(plan(&state, Leader::ThisBoard, &wish)).await?))
+    Ok(Json(plan_here(&state, &wish).await?))
+}
+
+async fn recall(
+    State(state): State<ApiState>,
+    ExactJson(wish): ExactJson<AppRecall>,
+) -> Result<(), HttpError> {
+    Ok(state.backend.recall_app(wish).await?)
+}
+
+/// The plan of this board, which leads.
+pub(super) async fn plan_here(state: &ApiState, wish: &RestoreWish) -> Result<RestorePlan, Error> {
+    Box::pin(plan(state, Leader::ThisBoard, wish)).await
 }
 
 async fn plan(state: &ApiState, leader: Leader, wish: &RestoreWish) -> Result<RestorePlan, Error> {
@@ -85,7 +98,12 @@ async fn plan(state: &ApiState, leader: Leader, wish: &RestoreWish) -> Result<Re
 
     for _ in 0..MAX_INQUIRIES {
         let inquiry = match choose(&known.input, &findings, wish) {
-            Ok(plan) => return Ok(plan),
+            Ok(mut plan) => {
+                let questions = outlook::questions(&known.input, &plan);
+                plan.notices
+                    .extend(Box::pin(super::undo::notices(state, questions)).await);
+                return Ok(plan);
+            }
             Err(Unplanned::Refused(error)) => return Err(error),
             Err(Unplanned::Needs(inquiry)) => inquiry,
         };

@@ -107,7 +107,7 @@ impl DataFolder {
     async fn copy(&self, api: &ApiClient) -> anyhow::Result<()> {
         println!("Copying {} into the volume {}.", self.shown, self.volume);
         let place = Place::find(api, &self.volume).await?;
-        let change = |change: FileChange| change_files(&place.node, &place.volume, &change);
+        let change = |change: FileChange| change_files(&place.node, &place.volume, None, &change);
         api.call(change(FileChange::MakeFolder(UNFINISHED.to_owned())))
             .await?;
         Box::pin(copy_into_volume(api, place.clone(), &self.local, UNFINISHED)).await?;

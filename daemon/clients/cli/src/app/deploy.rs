@@ -12,7 +12,7 @@ use model::first_names;
 use std::io::IsTerminal as _;
 
 /// The options of every deployment.
-#[derive(Args)]
+#[derive(Args, Default)]
 pub struct How {
     /// Only show the plan.
     #[arg(long)]

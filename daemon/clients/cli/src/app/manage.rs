@@ -144,6 +144,20 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
     Ok(())
 }
 
+/// Deploys the current version of a removed app, once its volumes are back.
+pub(crate) async fn deploy_again(api: &ApiClient, app: &str, is_confirmed: bool) -> anyhow::Result<()> {
+    let all = apps::versions(api, app).await?;
+    let Some(current) = Version::current(&all) else {
+        println!("The cluster has no file of {app}. Deploy the app again, with its old passwords.");
+        return Ok(());
+    };
+
+    let mut how = How::default();
+    how.yes = is_confirmed;
+    let source = (current.source.clone(), Author::Version(current.number));
+    Box::pin(deploy::run(api, app, source, &how)).await.map(drop)
+}
+
 async fn versions(api: &ApiClient, app: &str) -> anyhow::Result<Vec<Version>> {
     let all = apps::versions(api, app).await?;
     ensure!(
@@ -215,6 +229,12 @@ async fn remove(
         let volumes = Box::pin(apps::volumes_of(api, name)).await?;
         report::print(volumes.consequences().into_iter().map(|one| one.text).collect());
         deleted = volumes.own;
+
+        let outlook = workflows::undo::outlook(api, model::IntendedAction::Removal, &deleted).await?;
+        report::print(outlook.into_iter().map(|one| one.text).collect());
+        if forget && !deleted.is_empty() {
+            println!("An undo brings back no version and no secret, which the data may need.");
+        }
     }
     if !is_confirmed {
         let also = if forget {
@@ -239,6 +259,9 @@ async fn remove(
             "Its volumes stay. To delete their files: docker volume rm {}",
             volumes.join(" ")
         );
+    }
+    if !deleted.is_empty() {
+        println!("\"bramble undo\" lists the files that are set aside.");
     }
     if !apps::versions(api, name).await?.is_empty() {
         println!("Its versions and secrets stay. To delete them: bramble app rm --forget {name}");

@@ -209,6 +209,7 @@ async fn recover(
         }),
         snapshot: None,
         place: BackupPlace::of_option(from_second),
+        without: Vec::new(),
     };
     let plan = plan_restore(api, &wish).await?;
 

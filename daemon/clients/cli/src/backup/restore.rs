@@ -41,8 +41,8 @@ pub struct Restore {
     /// Repository from which to restore the whole cluster, as given to bramble backup init.
     #[arg(long, value_name = "PLACE", group = "from-backup")]
     cluster: Option<String>,
-    /// Volume that --cluster or --lost skips, for example because no board has room for it. Can be repeated.
-    #[arg(long, value_name = "VOLUME", requires = "from-backup", conflicts_with_all = ["volume", "app", "before_update"])]
+    /// Volume that --app, --cluster or --lost leaves as it is. Can be repeated.
+    #[arg(long, value_name = "VOLUME", requires = "from-backup", conflicts_with_all = ["volume", "before_update"])]
     without: Vec<String>,
     /// Also replace the apps and settings of a cluster that was restored before.
     #[arg(long, requires = "cluster")]
@@ -105,6 +105,7 @@ impl Restore {
             subject,
             snapshot: self.snapshot.clone(),
             place: BackupPlace::of_option(self.second),
+            without: Vec::new(),
         }
     }
 }
@@ -130,8 +131,11 @@ async fn run(arguments: &Restore) -> anyhow::Result<()> {
         return Box::pin(restore_lost::run(&api_client, &wish, arguments.yes)).await;
     }
     if let Some(app) = &arguments.app {
-        let wish = arguments.wish(RestoreSubject::App(app.clone()));
-        return Box::pin(restore_app::run(&api_client, app, &wish, arguments.yes)).await;
+        let wish = RestoreWish {
+            without: arguments.without.clone(),
+            ..arguments.wish(RestoreSubject::App(app.clone()))
+        };
+        return Box::pin(restore_app::run(&api_client, app, wish, arguments.yes)).await;
     }
     if let Some(place) = &arguments.cluster {
         return Box::pin(restore_cluster::run(

@@ -13,7 +13,7 @@ use crate::terminal::{size, table};
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 use client::ApiClient;
-use management::{Import, OperationSpec, api};
+use management::{Import, OperationSpec, RestoreNoticeKind, api};
 use model::{
     DiskState, FileAttributes, FileChange, FileEntry, FileKind, FileOwner, ReadablePartition, UnpackOptions,
 };
@@ -164,6 +164,9 @@ pub enum Command {
         /// Also delete a folder that is not empty.
         #[arg(short, long)]
         recursive: bool,
+        /// Don't set the files aside for bramble undo.
+        #[arg(long)]
+        for_good: bool,
     },
     /// Copy a file or folder from a backup to its old path, while the apps keep running.
     #[command(after_help = EXAMPLES)]
@@ -230,12 +233,17 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
         Command::Chown { owner, .. } => remote.set_attributes(path, None, Some(owner)).await,
         Command::Mkdir { .. } => remote.change(FileChange::MakeFolder(path)).await,
         Command::Mv { path: to, .. } => remote.change(FileChange::Rename(path, to)).await,
-        Command::Rm { recursive, .. } => {
+        Command::Rm {
+            recursive, for_good, ..
+        } => {
             ensure!(
                 recursive || remote.page(&path, None).await?.entries.is_empty(),
                 "{path} is not empty: add --recursive to delete all that is in it"
             );
-            remote.change(FileChange::Remove(path)).await
+            if for_good {
+                return remote.change(FileChange::Remove(path)).await;
+            }
+            Box::pin(remote.set_aside(path)).await
         }
         Command::PutBack { options, .. } => Box::pin(put_back::run(&remote, &path, options)).await,
         Command::Import { partition, from, .. } => {
@@ -282,8 +290,32 @@ impl Remote<'_> {
     async fn change(&self, change: FileChange) -> anyhow::Result<()> {
         Ok(self
             .api_client
-            .call(api::change_files(&self.place.node, &self.place.volume, &change))
+            .call(api::change_files(
+                &self.place.node,
+                &self.place.volume,
+                None,
+                &change,
+            ))
             .await?)
+    }
+
+    /// Deletes an entry so that the deletion can be undone, and says if it can't.
+    async fn set_aside(&self, path: String) -> anyhow::Result<()> {
+        let Place { node, volume } = &self.place;
+        let outlook = workflows::undo::outlook_of_files(self.api_client, volume).await;
+
+        let id = model::OperationId::generate(&mut rand::rng());
+        let call = api::change_files(node, volume, Some(id.as_str()), &FileChange::Remove(path));
+        self.api_client.call(call).await?;
+
+        match outlook
+            .iter()
+            .find(|notice| notice.kind == RestoreNoticeKind::NoUndo)
+        {
+            Some(notice) => eprintln!("{}", notice.text),
+            None => eprintln!("To get it back: bramble undo {:.12}", id.as_str()),
+        }
+        Ok(())
     }
 
     async fn set_attributes(

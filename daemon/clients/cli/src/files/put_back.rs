@@ -32,6 +32,7 @@ pub(super) async fn run(remote: &Remote<'_>, path: &str, options: Options) -> an
         subject: RestoreSubject::Files(volume.volume.clone()),
         snapshot: options.snapshot,
         place: BackupPlace::of_option(options.second),
+        without: Vec::new(),
     };
 
     let plan = plan_restore(api_client, &wish).await?;

@@ -75,7 +75,7 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         }
         "repeat-restore" => return Box::pin(repeat_restore(context, form.required("app")?)).await,
         "restore-lost" | "restore-lost-in-part" => return Box::pin(restore_lost(context, form)).await,
-        "restore" | "replace" => return Box::pin(restore_volume(context, form)).await,
+        "restore" | "replace" | "replace-anyway" => return Box::pin(restore_volume(context, form)).await,
         _ => return Err(form.unknown().into()),
     };
     Ok(operation::start(context, spec).await?)
@@ -92,6 +92,10 @@ async fn plan_of_form(
         subject,
         snapshot: Some(id.to_owned()),
         place,
+        without: form
+            .below(html::app_data::SPARED)
+            .map(|(name, _)| name.to_owned())
+            .collect(),
     };
     Ok(plan_restore(&context.engine, &wish).await.map_err(of_workflow)?)
 }
@@ -109,17 +113,31 @@ async fn restore_app(context: &Context, form: &Fields) -> Result<Reply, Refusal>
     let subject = RestoreSubject::App(form.required("app")?.to_owned());
     let plan = plan_of_form(context, form, subject).await?;
 
+    if let Some(app) = &plan.redeploy {
+        return Err(Error::Conflict(format!(
+            "{app} was removed: deploy it first, or run bramble restore --app {app}"
+        ))
+        .into());
+    }
+
     if form.act() == "restore-app" {
         let names = &context.names;
         if plan.is_partial {
-            let question = html::app_data::question(names, &plan.notices, "restore-app-in-part");
+            let question = html::app_data::question(names, &plan, "restore-app-in-part");
             return Ok(Reply::Shown(question));
         }
-        if plan.has(RestoreNoticeKind::AfterLoss) {
-            return Ok(Reply::Shown(html::app_data::loss_question(names, &plan.notices)));
+        let is_doubtful = plan.has(RestoreNoticeKind::AfterLoss) || plan.has(RestoreNoticeKind::OtherSecrets);
+        if is_doubtful || takes_files(&plan) {
+            let question = html::app_data::loss_question(names, &plan.notices, "restore-app-after-loss");
+            return Ok(Reply::Shown(question));
         }
     }
     Ok(carry_out(context, plan).await?)
+}
+
+/// True if the owner has yet to hear that files go, or that no undo is possible.
+fn takes_files(plan: &RestorePlan) -> bool {
+    plan.has(RestoreNoticeKind::FilesGo) || plan.has(RestoreNoticeKind::NoUndo)
 }
 
 async fn repeat_restore(context: &Context, app: &str) -> Result<Reply, Refusal> {
@@ -144,7 +162,7 @@ async fn restore_lost(context: &Context, form: &Fields) -> Result<Reply, Refusal
     let is_doubtful = plan.is_partial || plan.has(RestoreNoticeKind::Defect);
     if is_doubtful && form.act() == "restore-lost" {
         let names = &context.names;
-        let question = html::app_data::question(names, &plan.notices, "restore-lost-in-part");
+        let question = html::app_data::question(names, &plan, "restore-lost-in-part");
         return Ok(Reply::Shown(question));
     }
     Ok(carry_out(context, plan).await?)
@@ -372,7 +390,7 @@ async fn restore_cluster(client: &ApiClient, form: &Fields) -> Result<Reply, Ref
 
 async fn restore_volume(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     let volume = form.required("volume")?;
-    let replace = form.act() == "replace";
+    let replace = form.act() != "restore";
     let name = if replace { volume } else { form.required("name")? };
     model::check_data_name(name)
         .map_err(Error::Invalid)
@@ -386,6 +404,11 @@ async fn restore_volume(context: &Context, form: &Fields) -> Result<Reply, Refus
         ..VolumeWish::default()
     });
     let plan = plan_of_form(context, form, subject).await?;
+
+    if form.act() == "replace" && takes_files(&plan) {
+        let question = html::app_data::loss_question(&context.names, &plan.notices, "replace-anyway");
+        return Ok(Reply::Shown(question));
+    }
     Ok(carry_out(context, plan).await?)
 }
 

@@ -141,10 +141,13 @@ pub(super) async fn remove(context: &Context, form: &Fields) -> Result<Reply, Re
             let volumes = Box::pin(apps::volumes_of(&api, name)).await?;
             // Only volumes that the user has seen are deleted.
             if form.act() == "list-volumes" || form.text("volumes") != volumes.own.join(" ") {
+                let outlook =
+                    workflows::undo::outlook(&api, model::IntendedAction::Removal, &volumes.own).await?;
                 return Ok(Reply::Shown(html::removal::question(
                     &context.names,
                     name,
                     &volumes,
+                    &outlook,
                 )));
             }
             Box::pin(apps::remove(&api, name, &volumes.own)).await?;

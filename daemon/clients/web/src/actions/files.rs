@@ -46,7 +46,7 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
     let change = async |change| {
         context
             .engine
-            .call(api::change_files(&place.node, &place.volume, &change))
+            .call(api::change_files(&place.node, &place.volume, None, &change))
             .await
     };
     Ok(match form.act() {
@@ -193,7 +193,9 @@ async fn put_back(context: &Context, place: &Place, form: &Fields) -> Result<Rep
                 .downcast_ref::<Error>()
                 .is_some_and(|error| error.is(Reason::AlreadyExists)) =>
         {
-            Ok(Reply::Shown(html::put_back::question()))
+            let outlook = workflows::undo::outlook_of_files(&context.engine, &place.volume).await;
+            let outlook = html::undo::outlook(&context.names, &outlook);
+            Ok(Reply::Shown(html::put_back::question(&outlook)))
         }
         Err(error) => Err(at("name")(of_workflow(error))),
     }

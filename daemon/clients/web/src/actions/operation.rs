@@ -16,11 +16,13 @@ pub(super) async fn start(context: &Context, spec: OperationSpec) -> Result<Repl
         .engine
         .call(api::start_operation(id.as_str(), &spec))
         .await?;
+    Ok(started(&id))
+}
+
+/// Leads to the progress of an operation that has begun.
+pub(super) fn started(id: &OperationId) -> Reply {
     let message = "Started. The cluster carries on if you leave this page.";
-    Ok(Reply::Go(
-        message.to_owned(),
-        link(&["activity", "operation", id.as_str()]),
-    ))
+    Reply::Go(message.to_owned(), link(&["activity", "operation", id.as_str()]))
 }
 
 pub(super) async fn cancel(context: &Context, id: &str, form: &Fields) -> Result<Reply, Refusal> {

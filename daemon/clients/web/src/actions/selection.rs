@@ -71,15 +71,21 @@ pub(super) async fn remove(context: &Context, selection: Selection, form: &Field
             .as_ref()
             .is_ok_and(|coverage| coverage.unsaved.is_empty());
         let token = deep.filter(|_| !is_agreed || is_saved).unwrap_or(shallow);
+
+        let outlook = workflows::undo::outlook_of_files(engine, &selection.place.volume).await;
+        let outlook = crate::html::undo::outlook(&context.names, &outlook);
         return Ok(Reply::Shown(deletion::question(
-            &entries, &coverage, &token, is_agreed,
+            &entries, &coverage, &outlook, &token, is_agreed,
         )));
     }
+
+    let undo = model::OperationId::generate(&mut rand::rng());
     for change in removals(&selection, &entries) {
         engine
             .call(api::change_files(
                 &selection.place.node,
                 &selection.place.volume,
+                Some(undo.as_str()),
                 &change,
             ))
             .await?;

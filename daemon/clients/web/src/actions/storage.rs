@@ -7,7 +7,7 @@ use crate::place::{escape, link};
 use crate::refusal::{Refusal, mistake};
 use axum::http::Method;
 use management::api;
-use management::{Move, MoveReplicated, OperationSpec, Replicate};
+use management::{Move, MoveReplicated, OperationSpec, Replicate, UndoWish};
 use model::errdefs::{Error, Reason};
 use model::{AccessRole, DiskAction, NodeId};
 use serde_json::Value;
@@ -16,6 +16,14 @@ pub(super) async fn on_storage(context: &Context, form: &Fields) -> Result<Reply
     context.require(AccessRole::Admin)?;
     match form.act() {
         "prune" => Ok(prune(context).await?),
+        "undo" => Ok(undo(context, &undo_wish(form)?).await?),
+        "delete-set-aside" => {
+            context
+                .engine
+                .call(api::delete_set_aside(&undo_wish(form)?))
+                .await?;
+            Ok("The files are deleted for good.".into())
+        }
         "move" | "replicate" => {
             let started = operation::start(context, operation_of(form)?).await;
             let field = if form.act() == "move" { "to" } else { "size" };
@@ -23,6 +31,31 @@ pub(super) async fn on_storage(context: &Context, form: &Fields) -> Result<Reply
         }
         _ => on_volume(context, form).await,
     }
+}
+
+fn undo_wish(form: &Fields) -> Result<UndoWish, Refusal> {
+    Ok(UndoWish {
+        id: form.required("id")?.to_owned(),
+        volumes: Vec::new(),
+    })
+}
+
+async fn undo(context: &Context, wish: &UndoWish) -> Result<Reply, Error> {
+    let outcome = context.engine.call(api::undo(wish)).await?;
+
+    if let Some(id) = outcome.operations.last() {
+        return Ok(operation::started(id));
+    }
+    Ok(match outcome.removed_app {
+        Some(app) => Reply::Go(
+            format!(
+                "The data of {} is back. Deploy the app again to use it.",
+                context.names.title(&app)
+            ),
+            link(&["apps"]),
+        ),
+        None => "The files are back.".into(),
+    })
 }
 
 /// The field `to` is a node's ID, and may have a slash and the name of a disk behind it.

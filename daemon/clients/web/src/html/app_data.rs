@@ -80,22 +80,28 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
     }
 }
 
-/// The question if the chosen backup is from after a loss of files.
-pub(crate) fn loss_question(names: &Names, notices: &[RestoreNotice]) -> Markup {
+/// Precedes the name of a volume in the field that leaves the volume as it is.
+pub(crate) const SPARED: &str = "spare:";
+
+/// The question if files go, or the chosen backup is from after a loss of files. `act` is the action that agrees.
+pub(crate) fn loss_question(names: &Names, notices: &[RestoreNotice], act: &str) -> Markup {
     html! {
         div.fields data-plan {
-            @for notice in notices { p.note { (names.say(&notice.notice())) } }
-            button.danger name="act" value="restore-app-after-loss" { "Restore this backup anyway" }
+            (super::undo::outlook(names, notices))
+            button.danger name="act" value=(act) { "Restore this backup anyway" }
         }
     }
 }
 
 /// The question if the chosen backup restores only some of the app's volumes. `act` is the form's action that agrees.
-pub(crate) fn question(names: &Names, notices: &[RestoreNotice], act: &str) -> Markup {
+pub(crate) fn question(names: &Names, plan: &management::RestorePlan, act: &str) -> Markup {
     html! {
         div.fields data-plan {
             p.note { "This backup restores only a part of an app, whose volumes may not match afterwards." }
-            @for notice in notices { p { (names.say(&notice.notice())) } }
+            (super::undo::outlook(names, &plan.notices))
+            @for volume in &plan.shared_volumes {
+                (super::forms::check_box(&format!("Leave {} as it is", names.volume(volume)), &format!("{SPARED}{volume}"), false))
+            }
             button.danger name="act" value=(act) { "Restore that part" }
         }
     }

@@ -26,6 +26,7 @@ pub(crate) fn subject(entries: &Entries) -> String {
 pub(crate) fn question(
     entries: &Entries,
     coverage: &Result<Coverage, Error>,
+    outlook: &Markup,
     token: &str,
     is_repeated: bool,
 ) -> Markup {
@@ -35,8 +36,8 @@ pub(crate) fn question(
             p {
                 b { "Delete " (subject(entries)) "?" }
                 @if let Ok(coverage) = coverage { " " (count(coverage.files, "file")) ", " (size(coverage.bytes)) "." }
-                " There is no trash."
             }
+            (outlook)
             @match coverage {
                 Ok(coverage) => {
                     @let class = if coverage.unsaved.is_empty() { "note well" } else { "note bad" };
@@ -63,10 +64,8 @@ fn verdict(coverage: &Coverage) -> String {
             "{} may have no backup. The backups could not be read: {why}",
             count(unsaved, "file")
         ),
-        (1, ..) if changed == 1 => {
-            "The last backup has only an older version of this file. Later changes will be lost.".to_owned()
-        }
-        _ if unsaved == files && changed == 0 => "This has no backup, and will be lost for good.".to_owned(),
+        (1, ..) if changed == 1 => "The last backup has only an older version of this file.".to_owned(),
+        _ if unsaved == files && changed == 0 => "This has no backup.".to_owned(),
         _ => {
             let names = Vec::from_iter(coverage.unsaved.keys().take(NAMED).map(String::as_str)).join(", ");
             let more = if unsaved > NAMED { " and others" } else { "" };

@@ -47,6 +47,7 @@ mod stores;
 mod summary;
 pub(crate) mod tokens;
 mod trust;
+pub(crate) mod undo;
 pub(crate) mod update;
 pub(crate) mod upgrade;
 mod usage;

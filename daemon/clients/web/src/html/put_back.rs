@@ -69,13 +69,14 @@ impl VolumeBackups {
 }
 
 /// The question if the volume has the path today.
-pub(crate) fn question() -> Markup {
+pub(crate) fn question(outlook: &Markup) -> Markup {
     html! {
         div data-plan {
             p.note {
                 "The volume has a file or folder of this name. The backup can get a new name beside it. Or its files can replace those of the same "
-                "names, whose present content is then lost; other files stay."
+                "names; other files stay."
             }
+            (outlook)
             div.buttons {
                 button.first name="act" value="put-back-beside" { "Put it beside" }
                 button.danger name="act" value="put-back-replacing" { "Replace files" }

@@ -37,10 +37,16 @@ fn amounts(view: &View<'_>, app: &str) -> Result<Markup, Markup> {
 }
 
 /// The second step.
-pub(crate) fn question(names: &Names, app: &str, volumes: &AppVolumes) -> Markup {
+pub(crate) fn question(
+    names: &Names,
+    app: &str,
+    volumes: &AppVolumes,
+    outlook: &[management::RestoreNotice],
+) -> Markup {
     html! {
         div data-plan {
             @for sentence in volumes.consequences() { p.note { (names.say(&sentence)) } }
+            (super::undo::outlook(names, outlook))
             input type="hidden" name="volumes" value=(volumes.own.join(" "));
             button.danger name="act" value="remove-with-volumes" { "Delete " (names.title(app)) " and its data" }
         }

@@ -21,6 +21,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>]) -> Markup {
         (conditions::section(view, "attention", true, &|condition| condition.subject.kind == SubjectKind::Volume))
         (activity::under_way(view))
         (section("volumes", "Volumes", volumes(view, apps)))
+        (super::undo::list(view))
         (section("cards", "Cards", cards(view)))
         (section("disks", "Disks", disks(view)))
     }

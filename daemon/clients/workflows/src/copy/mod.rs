@@ -93,7 +93,7 @@ impl Copier<'_> {
         journal.replace(&changes.kept).await?;
         for paths in changes.removals.chunks(REMOVALS_PER_REQUEST) {
             let change = FileChange::RemoveAll(paths.to_vec());
-            let call = api::change_files(&self.target.node, &self.target.volume, &change);
+            let call = api::change_files(&self.target.node, &self.target.volume, None, &change);
             in_time(BOARD_TIMEOUT, self.cluster.call(call)).await??;
         }
         if pass == Pass::Live {

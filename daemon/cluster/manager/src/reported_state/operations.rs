@@ -77,6 +77,10 @@ fn bounded(mut inventory: VolumeInventory) -> VolumeInventory {
     for entry in inventory.volumes.values_mut() {
         entry.data_disk.take_if(|name| !model::is_disk_name(name));
     }
+    inventory
+        .set_aside
+        .retain(|entry| model::is_id(entry.id.as_str()) && model::check_data_name(&entry.volume).is_ok());
+    inventory.set_aside.truncate(model::MAX_SET_ASIDE);
     while inventory.volumes.len() > MAX_INVENTORY {
         inventory.volumes.pop_last();
         inventory.is_complete = false;

@@ -1,7 +1,7 @@
 //! Plans the restore of an app: which moment, at which place, and into which volumes.
 
 use super::moment::{self, Moment};
-use super::{Chooser, Inquiry, Unplanned, passed_over, places, second_attempt, to_the_minute};
+use super::{Chooser, Inquiry, Unplanned, passed_over, places, removed_app, second_attempt, to_the_minute};
 use management::{
     AppStatus, BackupListing, OperationSpec, RestoreApp, RestoreNotice, RestoreNoticeKind, RestorePlan,
 };
@@ -13,7 +13,13 @@ use model::{
 /// Takes all volumes of an app back to one moment: that of the wish's snapshot, or else that of the app's
 /// unfinished restore, or else the last complete moment.
 pub(super) fn plan(chooser: &Chooser<'_>, name: &str) -> Result<RestorePlan, Unplanned> {
-    let app = chooser.app(name)?;
+    let has_members = |app: &AppStatus| !app.services.is_empty() || !app.container_services.is_empty();
+    if !chooser.app(name).is_ok_and(has_members) && removed_app::is_possible(chooser) {
+        return removed_app::plan(chooser, name);
+    }
+
+    let (app, spared) = without_spared(chooser.app(name)?, &chooser.wish.without)?;
+    let app = &app;
     if !app.lost_boards.is_empty() {
         return Err(Unplanned::Refused(Error::Conflict(format!(
             "{name} has lost a board: bramble app continue {name} BOARD restores it on another"
@@ -29,6 +35,7 @@ pub(super) fn plan(chooser: &Chooser<'_>, name: &str) -> Result<RestorePlan, Unp
     let place = intact_place(chooser, app);
     if let Some(unfinished) = &app.app.unfinished_restore
         && unfinished.damaged.is_empty()
+        && unfinished.undoes.is_none()
         && id.is_none()
         && (place.is_first() || place == unfinished.place)
     {
@@ -63,12 +70,16 @@ pub(super) fn plan(chooser: &Chooser<'_>, name: &str) -> Result<RestorePlan, Unp
         moment::choose(listing, name, &volumes, id)
     })?;
     let mut moment = found.backup;
-    moment.unmounted.retain(|one| !app.only_reads(one.subject()));
+    let is_spared = |name: &str| chooser.wish.without.iter().any(|spared| spared == name);
+    moment
+        .unmounted
+        .retain(|one| !app.only_reads(one.subject()) && !is_spared(one.subject()));
     if let (Some(last), None) = (moment.snapshots.first(), id) {
         second_attempt::check(&chooser.input.operations, last)?;
     }
 
     let (snapshots, mut notices) = assign(chooser, app, &moment)?;
+    notices.extend(spared);
     let is_partial = !notices.is_empty() || app.shared_written_volumes().next().is_some();
 
     let gaps = app.backup_gaps(&|time| format!("on {}", to_the_minute(time)));
@@ -76,6 +87,12 @@ pub(super) fn plan(chooser: &Chooser<'_>, name: &str) -> Result<RestorePlan, Unp
     notices.extend(gaps.into_iter().map(gap_notice));
     notices.extend(passed_over::notices(&moment.passed_over));
     notices.extend(found.notices);
+    notices.extend(
+        moment
+            .snapshots
+            .first()
+            .and_then(|saved| removed_app::secrets_notice(chooser, name, saved)),
+    );
     if found.place != chooser.wish.place && found.place == place {
         let text =
             "The backup is from the second place, as the last restore found damage at the first place.";
@@ -96,11 +113,43 @@ pub(super) fn plan(chooser: &Chooser<'_>, name: &str) -> Result<RestorePlan, Unp
     Ok(RestorePlan {
         snapshots: moment.snapshots,
         place: found.place,
-        board: None,
         operations: vec![OperationSpec::RestoreApp(spec)],
         is_partial,
+        shared_volumes: app
+            .shared_written_volumes()
+            .map(|(name, _)| name.clone())
+            .collect(),
         notices,
+        ..RestorePlan::default()
     })
+}
+
+/// The app without the volumes that the user leaves as they are, and a notice for each of those.
+fn without_spared(app: &AppStatus, spared: &[String]) -> Result<(AppStatus, Vec<RestoreNotice>), Error> {
+    let mut app = app.clone();
+    let mut notices = Vec::new();
+
+    for name in spared {
+        let Some(at) = app.volumes.iter().position(|volume| volume.name == *name) else {
+            return Err(Error::NotFound(format!("{} has no volume {name}", app.app.name)));
+        };
+        app.volumes.remove(at);
+        app.shared_volumes.retain(|(shared, _)| shared != name);
+
+        let text = Notice::volume(name).and(" stays as it is, and may not match the app's other data.");
+        notices.push(RestoreNotice::about(name, RestoreNoticeKind::Mismatch, text));
+    }
+
+    let has_data = app
+        .volumes
+        .iter()
+        .any(|one| !one.is_left_out && !one.is_only_read);
+    if !spared.is_empty() && !has_data && app.anonymous_volumes.is_empty() {
+        return Err(Error::invalid(
+            "all of the app's data stays as it is, so there is nothing to restore",
+        ));
+    }
+    Ok((app, notices))
 }
 
 /// The place of the wish, or the second place if the app waits because of damage at the first.
@@ -290,7 +339,7 @@ fn in_container(
     Ok(None)
 }
 
-fn homeless_notice(snapshot: &Snapshot) -> RestoreNotice {
+pub(super) fn homeless_notice(snapshot: &Snapshot) -> RestoreNotice {
     let name = snapshot.subject();
     let text = format!(
         "An anonymous volume has no place in the app. To get its files: bramble restore --volume {name} \

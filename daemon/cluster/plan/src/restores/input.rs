@@ -31,6 +31,10 @@ pub struct RestoreInput {
     pub places: Vec<BackupPlace>,
     /// The snapshots that are held.
     pub held: HeldSnapshots,
+    /// The apps whose versions the cluster has, each with the time of its first version if that is kept.
+    pub installed: BTreeMap<String, Option<model::Timestamp>>,
+    /// The files that the boards have set aside.
+    pub set_aside: Vec<super::undo::Part>,
     /// True if the store accepts [`state::Format::Facts`].
     pub accepts_facts: bool,
 }

@@ -2,6 +2,8 @@
 //!
 //! ```text
 //!  wish ─┬─ volume: a volume, or its files ── choice: the snapshot of one copy
+//!        ├─ removed_app: its volumes, and its file and secrets
+//!        ├─ undo: the files that a restore has replaced
 //!        ├─ app: all volumes of an app ───┐
 //!        ├─ lost: replicated volumes ─────┼─ moment: the snapshots of one moment
 //!        └─ continuation: a lost board ───┘
@@ -17,11 +19,14 @@ pub(crate) mod continuation;
 mod input;
 mod lost;
 mod moment;
+pub mod outlook;
 mod passed_over;
 mod places;
+mod removed_app;
 pub(crate) mod second_attempt;
 #[cfg(test)]
 mod tests;
+pub mod undo;
 mod volume;
 
 pub use input::{ContainerMounts, Findings, Inquiry, ReportedVolume, RestoreInput};
@@ -65,6 +70,7 @@ pub fn choose(
         RestoreSubject::App(name) => app::plan(&chooser, name),
         RestoreSubject::Lost(wanted) => lost::plan(&chooser, wanted),
         RestoreSubject::Continue(wanted) => continuation::plan(&chooser, wanted),
+        RestoreSubject::Undo(wanted) => undo::plan(&chooser, wanted),
     }?;
 
     // No way back takes a defective or shrunken snapshot silently.

@@ -29,6 +29,7 @@ pub(super) fn check(operations: &[Arc<Operation>], last: &Snapshot) -> Result<()
 /// The volumes whose files an operation was to replace, each with the ID of its snapshot.
 pub(crate) fn replaced_by(operation: &Operation) -> Vec<(&str, &str)> {
     match &operation.spec {
+        spec if spec.undoes().is_some() => Vec::new(),
         OperationSpec::Restore(spec) if spec.replace => vec![(&spec.volume, &spec.snapshot)],
         OperationSpec::RestoreApp(spec) => {
             let of_update = operation.status.app.iter().flat_map(|app| &app.snapshots);

@@ -69,6 +69,7 @@ pub(super) fn plan(chooser: &Chooser<'_>, wish: &VolumeWish) -> Result<RestorePl
         partial: wish.partial,
         place: found.place,
         mounted: None,
+        undoes: None,
         passed_over,
     };
     let mut plan = RestorePlan {

@@ -12,6 +12,7 @@ pub mod home;
 mod jobs;
 mod memory;
 mod room;
+mod undo;
 mod wrong_data;
 
 use crate::saved_folders::with_folder;
@@ -33,7 +34,7 @@ const STEPS_PER_SEED: usize = 10;
 
 type Step = fn(&mut Home, &mut StdRng);
 
-const STEPS: [(&str, Step); 22] = [
+const STEPS: [(&str, Step); 23] = [
     ("edit, and roll back", edit),
     ("rename a volume", rename),
     ("update", update),
@@ -52,6 +53,7 @@ const STEPS: [(&str, Step); 22] = [
     ("lose both copies", lose_copies),
     ("interrupt an import", interrupt_import),
     ("back up, and restore", restore),
+    ("restore, and undo", undo::undo_restore),
     ("rehearse", rehearse),
     ("lose photos", |home, _| home.lose_photos()),
     ("lose all", lose_all),

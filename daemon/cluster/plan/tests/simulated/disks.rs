@@ -29,6 +29,8 @@ pub struct Disks {
     pub sealed: BTreeMap<Place, (OperationId, u64, Restore)>,
     /// The sealed restores that boards have put in place.
     pub swapped: Vec<Restore>,
+    /// The rows that the last restore of each volume has replaced.
+    pub set_aside: BTreeMap<Place, (model::SetAside, u64)>,
     /// True if the next board that swaps gives up before its last volume.
     pub fails_next_swap: bool,
     /// The swaps that have failed. A repeated step has the same outcome.
@@ -245,7 +247,9 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
                 disks.held.insert(at(node, name), (id.clone(), true));
             }
         }
-        Action::Settle { committed } => return settle(&mut simulated.disks, id, node, *committed),
+        Action::Settle { committed } => {
+            return settle(&mut simulated.disks, id, node, *committed, simulated.now);
+        }
         Action::CreateReplicated(volume, spec) if simulated.view.volume(volume).is_none() => {
             let volume = ReplicatedVolume {
                 id: volume.clone(),
@@ -290,7 +294,13 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
     StepEvent::Done(StepOutput::default())
 }
 
-fn settle(disks: &mut Disks, id: &OperationId, node: &NodeId, committed: bool) -> StepEvent {
+fn settle(
+    disks: &mut Disks,
+    id: &OperationId,
+    node: &NodeId,
+    committed: bool,
+    now: model::Timestamp,
+) -> StepEvent {
     if committed && disks.refuses_swaps {
         return StepEvent::Failed("the disk is missing".to_owned());
     }
@@ -314,7 +324,14 @@ fn settle(disks: &mut Disks, id: &OperationId, node: &NodeId, committed: bool) -
             .entry(place.1.clone())
             .and_modify(|count| *count = rows);
         disks.retire(&place);
-        disks.rows.insert(place, rows);
+        if let Some(replaced) = disks.rows.insert(place.clone(), rows) {
+            let cause = model::AsideCause::Restore {
+                snapshot: restore.snapshot.clone(),
+                source: restore.source.clone(),
+            };
+            let entry = model::SetAside::new(id, &place.1, cause, now);
+            disks.set_aside.insert(place, (entry, replaced));
+        }
         disks.swapped.push(restore);
     }
     let swap = (node.clone(), id.clone());
@@ -363,7 +380,13 @@ fn report(simulated: &mut SimulatedCluster) {
             };
             (place.1.clone(), entry)
         });
+        let set_aside = simulated
+            .disks
+            .set_aside
+            .iter()
+            .filter(|((on, _), _)| *on == node.id);
         let mut inventory = VolumeInventory {
+            set_aside: set_aside.map(|(_, (entry, _))| entry.clone()).collect(),
             disk: format!("{} {:?}", node.id, simulated.disks.cards.get(&node.id)),
             is_complete: true,
             volumes: volumes.collect(),

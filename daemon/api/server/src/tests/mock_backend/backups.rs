@@ -28,6 +28,10 @@ impl Backups for MockBackend {
         Ok(management::RestoreClusterPlan::default())
     }
 
+    async fn recall_app(&self, wish: management::AppRecall) -> Result<(), Error> {
+        Err(Error::not_found(wish.app))
+    }
+
     async fn restore_cluster(
         &self,
         request: management::RestoreClusterRequest,

@@ -150,7 +150,26 @@ impl Files for MockBackend {
     async fn list_partition(&self, partition: &str, _: ListOptions) -> Result<FileListing, Error> {
         Err(Error::not_found(partition))
     }
-    async fn change_files(&self, volume: &str, _: FileChange) -> Result<(), Error> {
+    async fn change_files(
+        &self,
+        volume: &str,
+        _: FileChange,
+        _: Option<model::OperationId>,
+    ) -> Result<(), Error> {
+        Err(Error::not_found(volume))
+    }
+    async fn outlook(&self, _: String, _: model::IntendedAction) -> Result<model::VolumeOutlook, Error> {
+        Ok(model::VolumeOutlook::default())
+    }
+    async fn return_set_aside(
+        &self,
+        _: model::OperationId,
+        volume: String,
+        _: model::OperationId,
+    ) -> Result<(), Error> {
+        Err(Error::not_found(volume))
+    }
+    async fn delete_set_aside(&self, _: model::OperationId, volume: String) -> Result<(), Error> {
         Err(Error::not_found(volume))
     }
     async fn walk_files(&self, volume: &str, _: String) -> Result<Stream<Bytes>, Error> {

@@ -47,7 +47,14 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RestoreApp) -> Resu
             Notice::app(service.app())
         }
     });
-    Ok(notice!["restore the data of ", name.unwrap_or_default()])
+    let Some(undone) = &spec.undoes else {
+        return Ok(notice!["restore the data of ", name.unwrap_or_default()]);
+    };
+
+    for snapshot in &snapshots {
+        super::undo::check(draft, undone, &snapshot.volume, &snapshots::home(draft, snapshot))?;
+    }
+    Ok(notice!["undo the restore of ", name.unwrap_or_default()])
 }
 
 fn progress(operation: &mut Operation) -> &mut AppProgress {

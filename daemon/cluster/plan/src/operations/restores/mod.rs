@@ -7,6 +7,7 @@ pub(super) mod app;
 pub(super) mod damage;
 pub(super) mod snapshots;
 pub(super) mod swap;
+mod undo;
 pub(super) mod volume;
 
 use crate::draft::Draft;

@@ -136,6 +136,7 @@ pub(super) fn restore_of(
         },
         replace: true,
         place: spec.place,
+        undoes: spec.undoes.clone(),
         excluded: crate::apps::scope::excluded(draft, &snapshot.volume),
         ..Restore::default()
     })

@@ -232,7 +232,9 @@ pub(in crate::operations) fn awaits_board(draft: &mut Draft<'_>, operation: &mut
 fn complete(draft: &mut Draft<'_>, operation: &Operation, spec: &RestoreApp) {
     let progress = operation.status.app.as_deref().cloned().unwrap_or_default();
     for snapshot in &progress.replaced {
-        passed_over::release(draft, &snapshot.snapshot);
+        if spec.undoes.is_none() {
+            passed_over::release(draft, &snapshot.snapshot);
+        }
         if let Some(point) = &snapshot.mounted {
             aftermath::mount(draft, point, &snapshot.volume);
         }

@@ -28,6 +28,11 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<
         ));
     }
     let (name, board) = (&spec.volume, draft.node_name(&node.id));
+    if let Some(undone) = &spec.undoes {
+        super::undo::check(draft, undone, name, &spec.node)?;
+        return Ok(notice!["undo the restore of ", Notice::volume(name)]);
+    }
+
     // The board decides whether an existing volume conflicts: the store may still list one that was just removed.
     match draft.volume_named(name) {
         Some(replicated) if replicated.writer.as_ref() != Some(&spec.node) => Err(format!(
@@ -93,7 +98,7 @@ pub(in crate::operations) fn next(
         });
     }
     // The older held snapshots may have the files that this one has lost.
-    if !is_damaged {
+    if !is_damaged && spec.undoes.is_none() {
         passed_over::release(draft, &spec.snapshot);
     }
     passed_over::hold(draft, &spec.passed_over, spec.place);

@@ -116,10 +116,15 @@ impl Home {
         for restore in volumes {
             match (pass, self.is_replicated(&restore.volume)) {
                 (StagingPass::Seal, false) => {
-                    let (place, rows) = (
-                        (restore.node.clone(), restore.volume.clone()),
-                        self.snapshot_of(restore).records,
-                    );
+                    let place = (restore.node.clone(), restore.volume.clone());
+                    let rows = match &restore.undoes {
+                        Some(undone) => {
+                            let (entry, rows) = &self.simulated.disks.set_aside[&place];
+                            assert_eq!((&entry.id, entry.snapshot()), (undone, Some(&*restore.snapshot)));
+                            *rows
+                        }
+                        None => self.snapshot_of(restore).records,
+                    };
                     self.simulated
                         .disks
                         .sealed

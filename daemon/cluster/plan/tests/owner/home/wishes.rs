@@ -9,13 +9,17 @@ use model::*;
 impl Home {
     /// The leader's plan for a wish. Both places have the same snapshots.
     pub fn plan_restore(&self, subject: RestoreSubject) -> Result<RestorePlan, String> {
+        self.plan_wish(&subject.into())
+    }
+
+    pub fn plan_wish(&self, wish: &RestoreWish) -> Result<RestorePlan, String> {
         let listing = BackupListing::new(self.listing.clone(), None);
         let findings = Findings {
             listings: BackupPlace::ALL.map(|place| (place, Ok(listing.clone()))).into(),
             ..Findings::default()
         };
 
-        match restores::choose(&restores::input(&self.cluster()), &findings, &subject.into()) {
+        match restores::choose(&restores::input(&self.cluster()), &findings, wish) {
             Ok(plan) => Ok(plan),
             Err(Unplanned::Refused(error)) => Err(error.to_string()),
             Err(Unplanned::Needs(inquiry)) => panic!("the simulation can't answer {inquiry:?}"),

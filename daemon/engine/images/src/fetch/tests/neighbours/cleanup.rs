@@ -45,11 +45,17 @@ async fn images_that_nobody_needs_go_when_the_card_is_full() {
     };
     let nobody = NeededImages::default();
     for (needed, hours) in [(&of_service, 2), (&of_container, 2), (&nobody, 0)] {
-        images.make_room(FULL, 85, needed, later(hours)).await.unwrap();
+        images
+            .make_room(FULL.surplus(85).unwrap(), needed, later(hours))
+            .await
+            .unwrap();
         assert_eq!(names(&images).await, all, "{needed:?} after {hours} hours");
     }
     // Nobody else has what was made here.
-    images.make_room(FULL, 85, &nobody, later(2)).await.unwrap();
+    images
+        .make_room(FULL.surplus(85).unwrap(), &nobody, later(2))
+        .await
+        .unwrap();
     assert_eq!(names(&images).await, [mine]);
     let (events, _) = images.events.subscribe();
     let last = events.last().unwrap();
@@ -105,7 +111,7 @@ async fn an_older_image_that_a_user_made_goes_only_if_another_board_keeps_it() {
     let later = Timestamp::now() + SignedDuration::from_hours(2);
     for (images, is_kept) in [(&other, false), (&maker, true)] {
         images
-            .make_room(FULL, 85, &NeededImages::default(), later)
+            .make_room(FULL.surplus(85).unwrap(), &NeededImages::default(), later)
             .await
             .unwrap();
         let left = images.list().await.unwrap();
