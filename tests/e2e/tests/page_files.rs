@@ -72,7 +72,7 @@ fn a_text_is_edited_and_put_back(lab: &Lab, browser: &mut Browser, volume: &Path
     browser.click("#put-back summary")?;
     browser.click("[value=put-back]")?;
     browser.click("[value=put-back-replacing]")?;
-    browser.sees("app.ini is back")?;
+    page::is_done(browser)?;
     ensure!(
         fs::read_to_string(&file)? == "a=1\r\n",
         "the backup's file is not back"

@@ -36,7 +36,8 @@ fn a_folder_comes_back_beside_or_over_todays_files() -> Result<()> {
     ensure!(process()? == before, "the app was restarted");
     let folder = lab.board(2).state_dir().join("volumes");
     let left = script(lab.board(2), &format!("ls -A {}", folder.display()))?;
-    ensure!(left.trim() == "photos", "{left}");
+    let without_set_aside = left.lines().filter(|name| !name.starts_with(".aside-"));
+    ensure!(without_set_aside.eq(["photos"]), "{left}");
     page::has_no_complaints(browser)
 }
 

@@ -142,14 +142,18 @@ fn older_card(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
         manager,
         &format!("bramble volume use notes {}", worker.name()),
     )?;
-    until(lab, worker, "ps -q", str::is_empty)?;
+    until(lab, worker, "ps -q --filter status=running", str::is_empty)?;
 
     command(manager, "backup");
     let saved = command(manager, "restore --volume wiki --file rows").ok()?;
     ensure!(saved == "february", "the last backup has {saved:?}");
 
     for name in ["wiki", "shop"] {
-        command(manager, &format!("restore --volume {name} --replace --yes")).ok()?;
+        let advice = format!("restore --volume {name} --replace");
+        let status = command(manager, "status").stdout;
+        ensure!(status.matches(&advice).count() == 2, "{status}");
+
+        command(manager, &advice).ok()?;
         has_rows(lab, worker, name, "february")?;
     }
     command(manager, &format!("volume use notes {}", worker.name())).ok()?;

@@ -3,7 +3,8 @@
 use crate::versions;
 use management::VersionContents;
 use model::errdefs::Error;
-use model::{Config, Meta, Secret, Timestamp};
+use model::{Config, ConfigId, Meta, Secret, SecretId, Timestamp};
+use rand::Rng;
 use state::{Transaction, View};
 use std::time::Duration;
 
@@ -21,7 +22,9 @@ pub struct SavedApp {
 impl SavedApp {
     /// The version that an app had at a time; none if the store lacks it. A later version may be of another
     /// installation, whose passwords don't fit the data of that time.
-    pub fn of(saved: &View, app: &str, time: Timestamp) -> Option<Self> {
+    ///
+    /// The objects get new IDs, as the store refuses the ID of an object that was removed a short while ago.
+    pub fn of(saved: &View, app: &str, time: Timestamp, rng: &mut impl Rng) -> Option<Self> {
         let is_undone = |number: u32| {
             let mut outcomes = versions::outcomes(saved, app).iter();
             outcomes.any(|one| one.number == number && one.is_undone)
@@ -38,10 +41,15 @@ impl SavedApp {
         let mut secrets: Vec<Secret> = secrets.collect::<Option<_>>()?;
         secrets.sort_by(|one, other| one.id.cmp(&other.id));
         secrets.dedup_by(|one, other| one.id == other.id);
+        for secret in &mut secrets {
+            secret.id = SecretId::generate(rng);
+        }
 
+        let mut version = Config::clone(version);
+        version.id = ConfigId::generate(rng);
         Some(Self {
             app: app.to_owned(),
-            version: Config::clone(version),
+            version,
             secrets,
         })
     }

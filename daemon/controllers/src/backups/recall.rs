@@ -67,7 +67,7 @@ impl Backups {
 
             // The folder has the cluster's keys unencrypted.
             atomicfile::remove_folder(&folder)?;
-            Ok(SavedApp::of(&store?, &app, time))
+            Ok(SavedApp::of(&store?, &app, time, &mut rand::rng()))
         });
         read.await.map_err(Error::internal)?
     }

@@ -5,7 +5,7 @@
 
 use crate::Error;
 use crate::peers::proxy::forward_to_leader;
-use crate::peers::{Target, calls};
+use crate::peers::{Call, Target, calls};
 use crate::routes::{ensure_store, restores};
 use crate::state::ApiState;
 use axum::extract::State;
@@ -18,7 +18,7 @@ use futures::future::join_all;
 use httpd::body::ExactJson;
 use httpd::{HttpError, JsonList};
 use management::{OutlookWish, RestoreNotice, RestoreSubject, UndoOutcome, UndoWish, Undoable};
-use model::{AsideCause, IntendedAction, NodeId, OperationId, VolumeOutlook};
+use model::{AsideCause, IntendedAction, Node, NodeId, OperationId, VolumeOutlook};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -129,12 +129,7 @@ async fn order_all(state: &ApiState, parts: &[Part], undo: Option<OperationId>) 
             undo: undo.clone(),
         };
         match state.other_board(node.as_str()).await? {
-            Some(node) => {
-                state
-                    .peers()
-                    .call(Target::Node(&node), calls::order_set_aside(&order))
-                    .await?
-            }
+            Some(node) => call_with_retry(state, &node, || calls::order_set_aside(&order)).await?,
             None => obey(state, order).await?,
         }
     }
@@ -153,6 +148,17 @@ async fn order_all(state: &ApiState, parts: &[Part], undo: Option<OperationId>) 
         sleep(CHECK_INTERVAL).await;
     }
     Ok(())
+}
+
+/// Retries once: the pooled connection to a board that has just restarted still looks open.
+async fn call_with_retry<T>(state: &ApiState, node: &Node, call: impl Fn() -> Call<T>) -> Result<T, Error> {
+    match state.peers().call(Target::Node(node), call()).await {
+        Err(Error::Unavailable(_)) => {}
+        answer => return answer,
+    }
+
+    sleep(CHECK_INTERVAL).await;
+    state.peers().call(Target::Node(node), call()).await
 }
 
 async fn answer_order(
@@ -206,12 +212,7 @@ pub(super) async fn notices(state: &ApiState, questions: Vec<Question>) -> Vec<R
 async fn ask(state: &ApiState, node: &NodeId, question: &Question) -> Result<VolumeOutlook, Error> {
     let Question { volume, action, .. } = question;
     match state.other_board(node.as_str()).await? {
-        Some(node) => {
-            state
-                .peers()
-                .call(Target::Node(&node), calls::outlook(volume, *action))
-                .await
-        }
+        Some(node) => call_with_retry(state, &node, || calls::outlook(volume, *action)).await,
         None => state.backend.outlook(volume.clone(), *action).await,
     }
 }

@@ -130,6 +130,10 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
     };
     let with_files = match anchor.volume.is_folder() {
         true => format!("\"bramble volume use {name} {other}\" continues with the same folder on {other}"),
+        false if mismatch.is_some() => match stack {
+            Some(app) => format!("\"bramble restore --app {app}\" continues from the last backup"),
+            None => format!("\"bramble restore --volume {name} --replace\" continues from the last backup"),
+        },
         false if stack.is_some() => format!(
             "\"bramble app continue {} {other}\" continues from the last backup",
             stack.unwrap_or_default()
