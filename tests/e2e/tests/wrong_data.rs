@@ -144,7 +144,8 @@ fn older_card(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
     )?;
     until(lab, worker, "ps -q --filter status=running", str::is_empty)?;
 
-    command(manager, "backup");
+    // What counts is the last snapshot, not how the run ends.
+    let _ = command(manager, "backup");
     let saved = command(manager, "restore --volume wiki --file rows").ok()?;
     ensure!(saved == "february", "the last backup has {saved:?}");
 
