@@ -25,6 +25,8 @@ pub enum VolumeMount {
 pub struct VolumeMounts {
     /// By the volumes' names. A name that is here is never a local volume's.
     pub known: BTreeMap<String, VolumeMount>,
+    /// The IDs of the volumes that are mounted, by their names.
+    pub ids: BTreeMap<String, VolumeId>,
     /// True while there may be others: the board has lost its list, and no manager has sent it again.
     pub is_partial: bool,
 }
@@ -41,7 +43,7 @@ impl FromIterator<(String, VolumeMount)> for VolumeMounts {
     fn from_iter<I: IntoIterator<Item = (String, VolumeMount)>>(mounts: I) -> Self {
         Self {
             known: mounts.into_iter().collect(),
-            is_partial: false,
+            ..Self::default()
         }
     }
 }

@@ -17,6 +17,8 @@ struct Mount<'a> {
     /// The part of its file system that is mounted.
     root: &'a str,
     place: &'a str,
+    /// The type of its file system, such as `ext4`.
+    kind: &'a str,
     /// The path of its device, or a name.
     source: &'a str,
     /// The options of its file system, which all its mounts share.
@@ -65,6 +67,7 @@ impl Mounts {
                 place: words.next()?,
                 options: words.next_back().unwrap_or_default(),
                 source: words.next_back().unwrap_or_default(),
+                kind: words.next_back().unwrap_or_default(),
             })
         })
     }
@@ -74,6 +77,13 @@ impl Mounts {
         let place = escaped(place);
         let there = self.all().filter(|mount| mount.place == place);
         there.map(|mount| mount.device).collect()
+    }
+
+    /// The type of the uppermost file system that is mounted exactly there.
+    pub fn kind_at(&self, place: &Path) -> Option<&str> {
+        let place = escaped(place);
+        let there = self.all().filter(|mount| mount.place == place);
+        there.last().map(|mount| mount.kind)
     }
 
     /// True if a file system is mounted exactly there, and takes writes. Since Linux 6.15, ext4 stays `rw` after an error, and adds an option.

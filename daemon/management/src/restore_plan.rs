@@ -125,7 +125,7 @@ pub struct RestorePlan {
     pub operations: Vec<OperationSpec>,
     /// For an app that the cluster has forgotten: the request that has to precede the operations.
     pub recall: Option<AppRecall>,
-    /// A removed app whose current version is to be deployed after the operations.
+    /// The name of a removed app whose current version is to be deployed after the operations.
     pub redeploy: Option<String>,
     /// True if an app's data will be of two moments: a volume keeps today's files, or another app shares a
     /// restored volume.

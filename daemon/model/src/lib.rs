@@ -104,7 +104,7 @@ pub use images::reference::*;
 pub use storage::copy_files::CopyFilesState;
 pub use storage::data_disk::*;
 pub use storage::data_mark::*;
-pub use storage::data_name::{check_data_name, data_name, data_overlaps, snapshot_path};
+pub use storage::data_name::{check_data_name, data_contains, data_name, data_overlaps, snapshot_path};
 pub use storage::disk::DiskFault;
 pub use storage::exclusions::Exclusions;
 pub use storage::gone_volume::GoneVolume;

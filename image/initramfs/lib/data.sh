@@ -4,22 +4,34 @@
 # Checks and mounts DATA. Never blocks the boot, so that the board can report the problem.
 mount_data() {
     data=$(part "$disk" 7)
+    forced=
     fed e2fsck -p "$data" >/run/bramble/fsck 2>&1
     if [ $? -ge 4 ]; then
         say "repairing the data partition"
         fed e2fsck -f -y "$data" >/run/bramble/fsck 2>&1
+        forced=yes
     fi
     if ! try_data && ! has_superblock; then
         # No trace of a file system: the card was not written completely, so nothing can be lost.
         say "the data partition is empty: creating its file system"
         mke2fs -q -F -t ext4 -L DATA -E lazy_itable_init=1 "$data" >/run/bramble/fsck 2>&1
+        forced=
         try_data
     fi
     if ! grep -q " /new/data " /proc/mounts; then
         say "the data partition cannot be repaired: leaving it untouched and running from memory"
         echo "$data: its file system cannot be repaired; this board runs from memory" >/run/bramble/data-trouble
         mount -t tmpfs -o mode=755,size=40% data /new/data
+    elif [ -n "$forced" ]; then
+        count_repair
     fi
+}
+
+# A repair resets the file system's own count of errors, so the daemon warns by this count.
+count_repair() {
+    before=$(grep -xE -m 1 '[1-9][0-9]{0,5}' /new/data/forced-repairs 2>/dev/null)
+    echo $((${before:-0} + 1)) >/new/data/forced-repairs
+    sync
 }
 
 try_data() { mount -t ext4 -o noatime,nodev,errors=remount-ro "$data" /new/data 2>/dev/null; }

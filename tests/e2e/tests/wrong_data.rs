@@ -1,4 +1,4 @@
-//! No program starts on a volume that its card has lost, or that has gone back in time.
+//! No program starts on a volume or folder that its board has lost, or that has gone back in time.
 
 use crate::data_disks::{command, condition};
 use anyhow::{Result, ensure};
@@ -161,4 +161,121 @@ fn older_card(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
     has_rows(lab, worker, "notes", "january")?;
     condition(lab, manager, "backup-passed-over", true)?;
     condition(lab, manager, "wrong-data", false)
+}
+
+/// Waits until the worker has a mark of the leader's for the wanted data, and returns the data's name.
+fn until_recorded(lab: &Lab, worker: &Board, is_wanted: impl Fn(&str) -> bool) -> Result<String> {
+    lab.wait_for("the leader to record a mark", TIMEOUT, || {
+        let expected = fs::read(worker.state_dir().join("expected-marks.json"))?;
+        let expected: serde_json::Map<String, serde_json::Value> = serde_json::from_slice(&expected)?;
+        Ok(expected.keys().find(|name| is_wanted(name)).cloned())
+    })
+}
+
+fn run_on(lab: &Lab, manager: &Board, worker: &Board, name: &str, options: &str) -> Result<()> {
+    let run = format!(
+        "run -d --name {name} --init --restart always -e constraint:node=={} {options} busybox sh -c",
+        worker.name()
+    );
+    insist(lab, manager, &words_with(&run, DATABASE))?;
+    inside(lab, worker, name, "echo january >/d/rows").map(drop)
+}
+
+#[test]
+fn programs_wait_for_their_folders_and_anonymous_volumes() -> Result<()> {
+    let lab = &Lab::up("wrong-folders", 2)?;
+    let (first, second) = manager_and_worker(lab);
+    let (manager, worker) = (lab.board(first), lab.board(second));
+    let usb = manager.state_dir().with_file_name("usb");
+    command(manager, &format!("backup init {}", usb.display())).ok()?;
+
+    lab.part("a disk that is not mounted", || {
+        missing_folder(lab, manager, worker)
+    })?;
+    lab.part("an anonymous volume", || {
+        lost_anonymous_volume(lab, manager, worker)
+    })?;
+    lab.part("a damaged backup", || damaged_backup(lab, manager, worker, &usb))
+}
+
+fn missing_folder(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
+    let home = lab.name().dir().join("home");
+    let (mail, away) = (home.join("mail"), home.join("away"));
+    let name = &mail.display().to_string();
+    let options = format!("-v {name}:/d --label bramble.backup.include=/d");
+    run_on(lab, manager, worker, "mail", &options)?;
+    until_recorded(lab, worker, |recorded| recorded == name)?;
+    command(manager, "backup").ok()?;
+
+    // Docker would create the folder anew.
+    worker.power_off()?;
+    fs::rename(&mail, &away)?;
+    worker.start()?;
+    until_warned(lab, manager, "or its disk is not mounted")?;
+    ensure!(!mail.exists() && !command(manager, "status").stdout.contains("All is well"));
+
+    fs::rename(&away, &mail)?;
+    has_rows(lab, worker, "mail", "january")?;
+    condition(lab, manager, "wrong-data", false)?;
+
+    let replace = || -> Result<()> {
+        let create = format!("rm -r {name} && mkdir {name} && echo other >{name}/rows");
+        worker.power_off()?;
+        lab::call("sh", &["-c", &create])?;
+        worker.start()?;
+        until_warned(lab, manager, &format!("bramble volume use {name}"))
+    };
+    replace()?;
+    command(manager, &format!("restore --volume {name} --replace")).ok()?;
+    has_rows(lab, worker, "mail", "january")?;
+    condition(lab, manager, "wrong-data", false)?;
+
+    command(manager, "backup").ok()?;
+    replace()?;
+    command(manager, &format!("volume use {name} {}", worker.name())).ok()?;
+    has_rows(lab, worker, "mail", "other")?;
+    condition(lab, manager, "wrong-data", false)
+}
+
+fn lost_anonymous_volume(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
+    run_on(lab, manager, worker, "notes", "-v /d")?;
+    let name = until_recorded(lab, worker, |name| !name.starts_with('/'))?;
+    command(manager, "backup").ok()?;
+
+    let folder = worker.state_dir().join("volumes").join(&name);
+    worker.power_off()?;
+    fs::remove_dir_all(&folder)?;
+    worker.start()?;
+    until_warned(lab, manager, "bramble restore --app notes")?;
+    ensure!(!folder.exists());
+
+    command(manager, "restore --app notes --yes").ok()?;
+    has_rows(lab, worker, "notes", "january")?;
+    condition(lab, manager, "wrong-data", false)
+}
+
+fn damaged_backup(lab: &Lab, manager: &Board, worker: &Board, usb: &Path) -> Result<()> {
+    create_service(lab, manager, worker, "wiki")?;
+    let sum = inside(
+        lab,
+        worker,
+        "wiki",
+        "head -c 6000000 /dev/urandom >/d/large && md5sum /d/large",
+    )?;
+    let second = usb.with_file_name("second");
+    command(manager, &format!("backup init --second {}", second.display())).ok()?;
+    command(manager, "backup wiki").ok()?;
+    command(manager, "backup --second wiki").ok()?;
+
+    let data = usb.join("data").display().to_string();
+    lab::call("find", &[&data, "-type", "f", "-size", "+500k", "-delete"])?;
+    inside(lab, worker, "wiki", "rm /d/large")?;
+
+    let said = command(manager, "restore --app wiki --yes").ok()?;
+    contains(
+        &said,
+        "fetched from the other place, as the backup is damaged: large",
+    )?;
+    ensure!(inside(lab, worker, "wiki", "md5sum /d/large")? == sum);
+    until_warned(lab, manager, "a restore needed the other place")
 }

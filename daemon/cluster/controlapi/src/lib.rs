@@ -84,6 +84,7 @@ mod trusted_proxies;
 mod version_retention;
 mod versions;
 pub mod volumes;
+mod wrong_data;
 
 pub use cluster_view::ClusterView;
 pub use public_view::PublicView;

@@ -1,7 +1,8 @@
 //! A user's choice of the authoritative copy of a local volume or folder. No choice removes files.
 
+use crate::wrong_data::{accept, hold_last_backups};
 use model::errdefs::Error;
-use model::{AppSnapshot, BackupPlace, Contents, LocalCopy, LocalVolume, Node, NodeId, Timestamp};
+use model::{Contents, LocalCopy, LocalVolume, Node, NodeId, Timestamp};
 use plan::Reports;
 use state::{Transaction, View};
 
@@ -17,6 +18,10 @@ pub fn use_copy(
     now: Timestamp,
 ) -> Result<Transaction, Error> {
     let node = crate::nodes::find(view, node)?;
+    if let Some(accepted) = accept(view, name, Some(&node.id), now) {
+        return Ok(accepted);
+    }
+
     let board = &node.description.hostname;
     change(view, name, now, |volume| {
         if volume.is_folder() {
@@ -51,6 +56,10 @@ fn use_folder(folder: &mut LocalVolume, node: &Node) {
 /// # Errors
 /// [`Error`] if there is no such volume, an operation has it, or no copy is lost.
 pub fn start_empty(view: &View, reports: &Reports, name: &str, now: Timestamp) -> Result<Transaction, Error> {
+    if let Some(accepted) = accept(view, name, None, now) {
+        return Ok(accepted);
+    }
+
     let is_lost = |copy: &LocalCopy| {
         let is_away = view.node(&copy.node).is_none() || reports.is_down(&copy.node);
         copy.has_data() && (is_away || copy.is_unavailable())
@@ -102,28 +111,11 @@ fn change(
     let has_mismatch = |volume: &LocalVolume| volume.primary().is_some_and(|copy| copy.mismatch.is_some());
     let mut transaction = Transaction::new();
     if has_mismatch(old) && !has_mismatch(&volume) {
-        transaction = hold_last_backups(view, old).unwrap_or(transaction);
+        transaction = hold_last_backups(view, name);
     }
     match volume.copies.is_empty() {
         true => transaction.remove(volume),
         false => transaction.update(volume),
     };
     Ok(transaction)
-}
-
-/// The owner continues with other files than the last backups have, which must therefore not expire unnoticed.
-fn hold_last_backups(view: &View, volume: &LocalVolume) -> Option<Transaction> {
-    let secret = view.backup_place(BackupPlace::First)?;
-    let mut status = view.place_status(BackupPlace::First).into_owned();
-
-    for backup in volume.last_backup.iter().chain(&volume.second_backup) {
-        let snapshot = AppSnapshot {
-            volume: volume.name.clone(),
-            snapshot: backup.snapshot.clone(),
-            time: backup.time,
-            ..AppSnapshot::default()
-        };
-        status.held.add(&[snapshot], &backup.repository);
-    }
-    Some(view.update_place(secret.clone(), status, false))
 }

@@ -40,6 +40,7 @@ mod draft;
 pub mod ipam;
 mod local_volumes;
 mod lost_nodes;
+mod mark_records;
 mod new_task;
 mod operations;
 mod orchestrator;
@@ -66,6 +67,7 @@ pub use draft::{
     StepReport, parts,
 };
 pub use local_volumes::{DataWait, data_waits};
+pub use mark_records::expected_marks;
 pub use operations::{
     GuardOptions, Protection, RecoveryInput, RecoveryWay, RehearsalCopy, RestoringBoard, check_operation,
     complete_recovery, equal_operation, guard_change, image_update, image_updates, is_swap, is_updating,
@@ -110,6 +112,7 @@ fn apply_rules(draft: &mut Draft<'_>) {
     if draft.is_due(&Subject::Volumes) {
         draft.turn_of(Planner::Volumes);
         local_volumes::apply(draft);
+        mark_records::apply(draft);
         let observed = draft.edits();
         draft.turn_of(Planner::Operations);
         operations::apply(draft);

@@ -87,6 +87,19 @@ fn an_included_folder_comes_back_after_a_fire() {
 }
 
 #[test]
+fn a_part_of_an_included_folder_follows_that_folder_after_a_fire() {
+    let home = &mut home_with(INCLUDE_LABEL, "/mnt/srv/mail");
+    spec::change(&mut home.simulated, "shop_mail", &["mount=/srv/mail/sent"]);
+    home.until_running();
+
+    home.back_up_all();
+    let id = home.burn_down(["board-1", "board-2"]);
+    home.follow(&id).unwrap();
+    home.until_running();
+    assert_eq!(home.board_of("shop_mail"), home.board_of("shop_web"));
+}
+
+#[test]
 fn only_an_administrator_takes_data_out_of_the_backups() {
     let home = &mut home_with(INCLUDE_LABEL, "/mnt/srv/mail");
     let before = home.simulated.view.clone();

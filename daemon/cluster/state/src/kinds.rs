@@ -12,8 +12,9 @@ use model::alert::Alerting;
 use model::https::{Certificate, HttpsSettings};
 use model::remote::RemoteAccess;
 use model::{
-    Cluster, Config, ConfigId, ImageName, ImageRemoval, LocalVolume, Meta, Network, NetworkId, Node, NodeId,
-    OperationId, ReplicatedVolume, Secret, SecretId, Service, ServiceId, Task, TaskId, Version, VolumeId,
+    Cluster, Config, ConfigId, ImageName, ImageRemoval, LocalVolume, MarkRecord, Meta, Network, NetworkId,
+    Node, NodeId, OperationId, ReplicatedVolume, Secret, SecretId, Service, ServiceId, Task, TaskId, Version,
+    VolumeId,
 };
 use serde::de::{IgnoredAny, MapAccess};
 use serde::{Deserialize, Serialize};
@@ -293,4 +294,5 @@ kinds! {
     RemoteAccess(RemoteAccess): id: String as str, remote_access, all_remote_access, "set of devices", Apps;
     TriedRelease(TriedRelease): release: String as str, tried_release, tried_releases, "tried release", Facts;
     PlaceRecord(PlaceRecord): secret: SecretId as SecretId, place_record, place_records, "status of a place of backups", Facts;
+    MarkRecord(MarkRecord): name: String as str, mark_record, mark_records, "record of a mark", Facts;
 }

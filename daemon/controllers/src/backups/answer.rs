@@ -239,6 +239,9 @@ impl<'a> Answer<'a> {
                 let staged = Staged::deserialize(result)?;
                 notes.extend((staged.unchanged > 0).then(|| amounts(id, &staged)));
                 notes.extend(shortfalls(&staged));
+                backup
+                    .rescued
+                    .extend(staged.restored.rescued.first().map(|_| id.to_owned()));
                 backup.failures = staged.restored.lost;
             }
             BackupStep::Stage(staging) => {
@@ -248,6 +251,9 @@ impl<'a> Answer<'a> {
                     notes.push(amounts(id, &staged));
                     notes.extend(shortfalls(&staged).map(|note| format!("{id}: {note}")));
                 }
+                backup
+                    .rescued
+                    .extend(staged.restored.rescued.first().map(|_| id.to_owned()));
                 if !staged.restored.lost.is_empty() {
                     backup.damaged.push(id.to_owned());
                 }
@@ -314,7 +320,14 @@ fn amounts(volume: &str, staged: &Staged) -> String {
 fn shortfalls(staged: &Staged) -> impl Iterator<Item = String> {
     let (problems, lost) = (staged.restored.problems.iter(), staged.restored.lost.iter());
     let lost = lost.map(|path| format!("lost, as the backup is damaged: {path}"));
-    problems.map(|problem| format!("not set: {problem}")).chain(lost)
+    let rescued = staged.restored.rescued.iter().map(|path| {
+        let path = path.strip_prefix("_data/").unwrap_or(path);
+        format!("fetched from the other place, as the backup is damaged: {path}")
+    });
+    problems
+        .map(|problem| format!("not set: {problem}"))
+        .chain(rescued)
+        .chain(lost)
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use httpd::body;
 use management::{BackupStep, Progress, Staging, StagingPass, StepOutput, StepRepository};
 use model::{NodeId, OperationId};
 use server::Error;
-use server::backend::backups::{BackupAction, BackupRequest};
+use server::backend::backups::BackupAction;
 use server::peers::calls::MAX_LINE;
 
 impl Backups {
@@ -35,8 +35,7 @@ impl Backups {
             (NodeId::from(self.cluster.node.id()), board),
             step,
         );
-        let request = requests::for_step(repository, &context.operation, step);
-        let job = Box::pin(self.run_job(&context.operation, number, held, step, request, lines));
+        let job = Box::pin(self.run_job(&context.operation, number, held, step, repository, lines));
         let (ended, read) = join(job, read_all(context, answer)).await;
         // If both have failed, the reader's error is the cause.
         let answer = read?;
@@ -50,10 +49,11 @@ impl Backups {
         number: u32,
         held: &mut Vec<Held>,
         step: &BackupStep,
-        request: BackupRequest,
+        repository: &StepRepository,
         lines: Lines,
     ) -> Result<(), Error> {
-        let repository = self.places.of_request(&request).await?;
+        let request = requests::for_step(repository, operation, step);
+        let repository = self.places.of_step(repository).await?;
         // After a reboot the step arrives before containerd answers, and before replicated volumes are mounted.
         let containers = self.runtime.local().containers().await;
         containers.map_err(|error| Error::Unavailable(error.to_string()))?;

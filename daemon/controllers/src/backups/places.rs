@@ -4,6 +4,7 @@ use crate::ClusterAccess;
 use backup::job::{Job, Work};
 use backup::place::{Access, Location, Place, Way, without_password};
 use containers::Cluster as _;
+use management::StepRepository;
 use model::{Hidden, Node, NodeState};
 use server::Error;
 use server::backend::backups::BackupRequest;
@@ -18,6 +19,8 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct Repository {
     place: Place,
     key: String,
+    /// The other place, with its key.
+    spare: Option<(Place, String)>,
 }
 
 impl Repository {
@@ -34,6 +37,7 @@ impl Repository {
         Job {
             place: self.place.clone(),
             key: self.key.clone(),
+            spare: self.spare.clone(),
             work,
         }
     }
@@ -58,6 +62,18 @@ impl Places {
             .await
     }
 
+    /// The repository of a step. A restore does without a spare that can't be reached.
+    pub(super) async fn of_step(&self, step: &StepRepository) -> Result<Repository, Error> {
+        let find =
+            async |at: &StepRepository| self.repository(at.location.reveal(), &at.key, &at.access).await;
+        let mut own = find(step).await?;
+
+        if let Some(other) = &step.spare {
+            own.spare = find(other).await.ok().map(|other| (other.place, other.key));
+        }
+        Ok(own)
+    }
+
     /// The repository at a location. `access` has the credentials for its server.
     pub(super) async fn repository(
         &self,
@@ -77,6 +93,7 @@ impl Places {
         Ok(Repository {
             place: Place { name, way, access },
             key: key.reveal().clone(),
+            spare: None,
         })
     }
 

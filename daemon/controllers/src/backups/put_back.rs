@@ -2,7 +2,7 @@
 
 use super::answer::Answer;
 use super::process::Process;
-use super::{Backups, Repository, requests};
+use super::{Backups, Repository};
 use crate::lines::Lines;
 use crate::{Need, Room};
 use backup::job::{Job, Work};
@@ -30,8 +30,7 @@ impl Backups {
     ) -> Result<StepOutput, Error> {
         context.report(Progress::message(Notice::volume(&spec.volume)));
         let step = BackupStep::PutBack(spec.clone());
-        let request = requests::for_step(repository, &context.operation, &step);
-        let repository = self.places.of_request(&request).await?;
+        let repository = self.places.of_step(repository).await?;
         let volumes = self.runtime.volumes().clone();
         // After a reboot the step arrives before replicated volumes are mounted.
         if let Some(reason) = volumes.mount_obstacle(&spec.volume) {

@@ -18,10 +18,27 @@ pub(crate) fn repository_of(
         BackupStep::Check { place, .. } => *place,
         _ => operation.spec.backup_place(),
     };
-    let secret = view
-        .backup_place(place)
-        .ok_or_else(|| Error::NotFound("backups are no longer set up".to_owned()))?;
-    let (key, access) = key_and_access(&secret.spec).unwrap_or_default();
+    let at = |place| {
+        let secret = view.backup_place(place)?;
+        let (key, access) = key_and_access(&secret.spec).unwrap_or_default();
+        Some(StepRepository {
+            location: Hidden::new(REPOSITORY.get(&secret.spec).unwrap_or_default()),
+            key: Hidden::new(key),
+            access: Hidden::new(access),
+            tags: Vec::new(),
+            spare: None,
+        })
+    };
+    let own = at(place).ok_or_else(|| Error::NotFound("backups are no longer set up".to_owned()))?;
+
+    let is_restore = matches!(
+        step,
+        BackupStep::Restore { .. } | BackupStep::Stage(_) | BackupStep::PutBack(_)
+    );
+    let other = BackupPlace::ALL
+        .into_iter()
+        .find(|other| is_restore && *other != place);
+
     let mark = view.cluster().map(|cluster| ClusterMark::of(cluster));
     let reason = match &operation.spec {
         OperationSpec::Backup(spec) => (!spec.nightly).then_some("by-hand"),
@@ -32,10 +49,9 @@ pub(crate) fn repository_of(
         .flat_map(ClusterMark::tags)
         .chain(reason.map(|reason| SnapshotTag::Reason.with(reason)));
     Ok(StepRepository {
-        location: Hidden::new(REPOSITORY.get(&secret.spec).unwrap_or_default()),
-        key: Hidden::new(key),
-        access: Hidden::new(access),
         tags: tags.collect(),
+        spare: other.and_then(at).map(Box::new),
+        ..own
     })
 }
 

@@ -1,4 +1,4 @@
-//! Containers whose data disk is closed, or whose volume lacks the data that the cluster expects. Holding them
+//! Containers whose data disk is closed, or whose volume or folder lacks the data that the cluster expects. Holding them
 //! needs no leader.
 
 use crate::Backend;
@@ -29,7 +29,14 @@ impl Lost {
             volumes: volumes.hold_offline(),
             folders: Vec::new(),
         };
-        lost.volumes.extend(volumes.unexpected());
+        for name in volumes.unexpected() {
+            if name.starts_with('/') {
+                lost.folders.push(name.into());
+            } else {
+                lost.volumes.insert(name);
+            }
+        }
+
         let on_disks = volumes.on_disks().into_iter();
         lost.volumes.extend(
             on_disks

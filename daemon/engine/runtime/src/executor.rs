@@ -215,7 +215,7 @@ impl Executor for Runtime {
 
     async fn expect_marks(&self, expected: model::ExpectedMarks) {
         let volumes = self.engine.volumes.clone();
-        volumes.expect(expected);
+        volumes.set_expected_marks(expected);
 
         // A disk that hangs must not stall the session. Each mount checks its own volume anyway.
         let checked = run_blocking(move || volumes.check_marks());

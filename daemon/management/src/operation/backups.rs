@@ -140,6 +140,9 @@ pub struct StepRepository {
     pub access: Hidden<serde_json::Value>,
     /// The tags of new snapshots.
     pub tags: Vec<String>,
+    /// For a restore: the other place, which may have what is damaged here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spare: Option<Box<StepRepository>>,
 }
 
 /// A step on the backup repository.
@@ -191,6 +194,9 @@ pub struct BackupOutput {
     pub failures: Vec<String>,
     /// The volumes whose backup has lost files: their last backup for a check, the staged one for a restore.
     pub damaged: Vec<String>,
+    /// Of a restore: the volumes whose backup is damaged, and that are whole thanks to the other place.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rescued: Vec<String>,
     /// Of a check: true if it has read only a share of the data.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_share: bool,

@@ -3,11 +3,17 @@
 //! A mark stands beside the volume's files, and in the store. The board and the leader compare the two by the
 //! same rule.
 
+use crate::{Meta, NodeId, VolumeId, anonymous_volume_name};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The marks that the cluster expects of one board's volumes, by the volumes' names.
+/// The marks that the cluster expects of one board's volumes and folders, by their names and paths.
 pub type ExpectedMarks = BTreeMap<String, DataMark>;
+
+/// The extended attribute in which a folder has its mark. Containers don't see the namespace `trusted`.
+pub const MARK_ATTRIBUTE: &str = "trusted.bramble.mark";
+
+const ID_LENGTH: usize = 16;
 
 /// The identity and the generation of a volume's data. The default value stands for a volume without a mark.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +41,62 @@ pub enum Mismatch {
     Other,
 }
 
+/// What the cluster expects of an included folder, an anonymous volume or a replicated volume. A named local
+/// volume has its marks in its [`crate::LocalCopy`]s, as the scheduler reads those.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct MarkRecord {
+    /// The volume's name, or the folder's path.
+    pub name: String,
+    /// Version and times.
+    #[serde(flatten)]
+    pub meta: Meta,
+    /// The boards that have the data. A replicated volume has only the board that reported last.
+    pub boards: BTreeMap<NodeId, Expectation>,
+}
+
+/// The data that one board must have.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Expectation {
+    /// The newest mark that the board has reported.
+    pub mark: DataMark,
+    /// Set while the board's data differs from that mark.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mismatch: Option<Mismatch>,
+}
+
 impl DataMark {
+    /// The first mark of the data that a seed identifies.
+    pub fn new(seed: &str) -> Self {
+        Self {
+            id: anonymous_volume_name("mark", seed)
+                .chars()
+                .take(ID_LENGTH)
+                .collect(),
+            generation: 0,
+        }
+    }
+
+    /// The first mark of a replicated volume. Its ID never changes, so no late report can be taken for the
+    /// data of another volume with the same name.
+    pub fn of_replicated(volume: &VolumeId) -> Self {
+        Self::new(volume.as_str())
+    }
+
+    /// True of the ID of a mark, which can be the name of a file.
+    pub fn is_id(id: &str) -> bool {
+        id.len() == ID_LENGTH && id.bytes().all(|byte| byte.is_ascii_hexdigit())
+    }
+
+    /// The same data, one generation later.
+    pub fn next(&self) -> Self {
+        Self {
+            id: self.id.clone(),
+            generation: self.generation.saturating_add(1),
+        }
+    }
+
     /// True unless this stands for a volume without a mark.
     pub fn is_set(&self) -> bool {
         !self.id.is_empty()
@@ -55,13 +116,26 @@ impl DataMark {
 }
 
 impl Mismatch {
-    /// What has happened to a volume, as the rest of a sentence that begins with the volume.
-    pub fn predicate(self, board: &str) -> String {
+    /// What has happened to a volume or folder, as the rest of a sentence that begins with it.
+    pub fn predicate(self, name: &str, board: &str) -> String {
         match self {
+            Self::Absent if name.starts_with('/') => {
+                format!("is gone from {board}, or its disk is not mounted")
+            }
             Self::Absent => format!("is gone from {board}, although nobody has removed it"),
             Self::Older => format!("has gone back to a time before its last backup on {board}"),
             Self::Other => format!("has unknown files or a damaged mark on {board}"),
         }
+    }
+
+    /// The command that brings the last backup back, and what the command does. `app`: the app whose other
+    /// data has to be of the same moment.
+    pub fn restoration(name: &str, app: Option<&str>) -> String {
+        let subject = match app {
+            Some(app) => format!("--app {app}"),
+            None => format!("--volume {name} --replace"),
+        };
+        format!("\"bramble restore {subject}\" continues from the last backup")
     }
 
     /// The command by which the owner accepts the volume as it is, and what the command does.

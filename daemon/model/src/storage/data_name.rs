@@ -52,8 +52,12 @@ pub fn check_data_name(name: &str) -> Result<(), String> {
 
 /// True of the same volume, and of two folders if one contains the other.
 pub fn data_overlaps(one: &str, other: &str) -> bool {
-    let contains = |outer: &str, inner: &str| outer.starts_with('/') && Path::new(inner).starts_with(outer);
-    one == other || contains(one, other) || contains(other, one)
+    data_contains(one, other) || data_contains(other, one)
+}
+
+/// True of the same volume, and of a folder and any path in it.
+pub fn data_contains(outer: &str, inner: &str) -> bool {
+    outer == inner || outer.starts_with('/') && Path::new(inner).starts_with(outer)
 }
 
 /// The path of a volume or folder in its snapshots. The files are in `_data` below that path.

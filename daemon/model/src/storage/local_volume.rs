@@ -304,6 +304,10 @@ pub struct VolumeInventory {
     /// board's release keeps no marks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retired_marks: Option<BTreeSet<String>>,
+    /// The marks for [`crate::MarkRecord`]s; none for data that is absent. Data that can't be examined now is
+    /// left out.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub marks: BTreeMap<String, Option<DataMark>>,
     /// The files that the board keeps for an undo.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub set_aside: Vec<crate::SetAside>,

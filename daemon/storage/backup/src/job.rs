@@ -14,7 +14,7 @@ use crate::place::{Place, Way};
 use crate::priority::{at_usual_priority, enter_background};
 use crate::progress::Report;
 use crate::repository::{create, files, open, open_prepared, prepare};
-use crate::restore::{Reuse, StagedRestore};
+use crate::restore::{OpenSpare, Reuse, StagedRestore};
 use crate::retention::Retention;
 use crate::save::{Saved, Saving};
 use crate::ssh::Ssh;
@@ -47,6 +47,9 @@ pub struct Job {
     pub place: Place,
     /// Its key.
     pub key: String,
+    /// The other place of backups with its key, from which a restore fetches what is damaged.
+    #[serde(default)]
+    pub spare: Option<(Place, String)>,
     /// The work to do there.
     pub work: Work,
 }
@@ -275,6 +278,10 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
         open_prepared(prepared, &job.key)
     };
     let opened = || open_with(report.clone());
+    let spare = || {
+        let (place, key) = job.spare.clone()?;
+        Some(Box::new(move || open(&place, &key, Report::default())) as OpenSpare)
+    };
     Ok(Some(match &job.work {
         Work::Create => create_or_open(job)?,
         Work::Access => access(&job.place).map_err(|error| Error::Storage {
@@ -298,7 +305,7 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
             alone,
             staging,
         } => {
-            let content = opened()?.content(snapshot)?;
+            let content = opened()?.content_with(snapshot, spare())?;
             match staging.clone() {
                 None => json!(content.restore(path, folder, *alone, &report)?),
                 Some(reuse) => {
@@ -321,11 +328,11 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
         } => {
             json!(
                 opened()?
-                    .content(snapshot)?
+                    .content_with(snapshot, spare())?
                     .restore_entry(path, folder, *alone, &report)?
             )
         }
-        Work::Measure(restores) => json!(opened()?.measure(restores)?),
+        Work::Measure(restores) => json!(opened()?.measure(restores, spare())?),
         Work::Folder { snapshot, path } => open_with(Report::default())?.content(snapshot)?.folder(path)?,
         Work::Inventory {
             snapshot,

@@ -79,7 +79,9 @@ pub use open_files::is_open_for_writing;
 pub use progress::Report;
 pub use prune::Forgotten;
 pub use repository::{Opened, create, open};
-pub use restore::{Content, Measured, Restored, Reuse, Shortage, Staged, StagedRestore, StagingState};
+pub use restore::{
+    Content, Measured, OpenSpare, Restored, Reuse, Shortage, Staged, StagedRestore, StagingState,
+};
 pub use retention::Retention;
 pub use save::{Rot, RotSearch, Saved, Saving};
 

@@ -91,7 +91,12 @@ fn attributes(path: &Path) -> Vec<Value> {
             json!({ "name": String::from_utf8_lossy(&name), "value": BASE64_STANDARD.encode(&value[..length]) }),
         )
     };
-    attribute_names(path).into_iter().filter_map(read).collect()
+    // A mark tells these files from their copies, so no copy may have it.
+    let names = attribute_names(path).into_iter();
+    names
+        .filter(|name| name != model::MARK_ATTRIBUTE.as_bytes())
+        .filter_map(read)
+        .collect()
 }
 
 /// Makes a link, a device, a pipe or a socket.

@@ -4,6 +4,8 @@
 //! A staged restore writes beside a folder that programs still use. [`measure`] adds up its room, [`stager`] reuses the files that are
 //! [`local`], and the [`manifest`] tells which of those have changed since.
 //!
+//! Parts of files that the repository has lost come from the [`spare`].
+//!
 //! `rustic_core` has a restore of its own. It reads 20 files of the repository at a time, more than small boards have memory for, ends
 //! the process if one can't be read, and only logs owners and attributes that can't be set.
 
@@ -13,6 +15,7 @@ mod local;
 mod manifest;
 mod measure;
 mod put_back;
+mod spare;
 mod stager;
 mod steps;
 mod walk;
@@ -22,6 +25,7 @@ pub use manifest::StagingState;
 #[cfg(test)]
 pub(crate) use measure::Disk;
 pub use measure::{Measured, Shortage};
+pub use spare::OpenSpare;
 
 use crate::blobs::Blobs;
 use crate::cipher::Cipher;
@@ -38,6 +42,7 @@ use manifest::Manifest;
 use rustic_core::repofile::{Node, NodeType, SnapshotFile};
 use rustic_core::{IndexedFullStatus, Repository, RusticProgress as _, RusticResult};
 use serde::{Deserialize, Serialize};
+use spare::Spare;
 use stager::Stager;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -56,6 +61,7 @@ pub struct Content {
     storage: Arc<Storage>,
     cipher: Cipher,
     snapshot: SnapshotFile,
+    spare: Option<Spare>,
     _lock: Lock,
 }
 
@@ -67,6 +73,9 @@ pub struct Restored {
     pub problems: Vec<String>,
     /// Files and folders that were left out, because the repository is damaged.
     pub lost: Vec<String>,
+    /// Files that are whole, as the other place had the parts that the repository has lost.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rescued: Vec<String>,
 }
 
 /// The files that a restore may reuse.
@@ -142,6 +151,16 @@ impl Opened {
     /// # Errors
     /// If there is none, or the repository can't be read.
     pub fn content(self, id: &str) -> Result<Content, Error> {
+        self.content_with(id, None)
+    }
+
+    /// The same, with the other place of backups for lost parts of files.
+    ///
+    /// # Errors
+    /// Those of [`Self::content`].
+    pub fn content_with(self, id: &str, other: Option<OpenSpare>) -> Result<Content, Error> {
+        // A repository that another program has made may cut files in a way that the spare can't repeat.
+        let spare = other.and_then(|open| Spare::new(&self, open).ok());
         let lock = self.lock_for_reading()?;
         let snapshot = found(&self.storage, id, self.repository.get_snapshots(&[id]))?;
         self.patch_index_in_memory()?;
@@ -150,6 +169,7 @@ impl Opened {
             storage: self.storage,
             cipher: self.cipher,
             snapshot,
+            spare,
             _lock: lock,
         })
     }
@@ -231,7 +251,12 @@ impl Content {
         report: &Report,
     ) -> Result<Restored, Error> {
         let mut steps = Steps::new(Walk::new(self, path, None)?, None);
-        let written = self.write(&mut steps, folder, alone, &self.counter(report))?;
+        let written = self.write(
+            &mut steps,
+            (Path::new(path), folder),
+            alone,
+            &self.counter(report),
+        )?;
         Ok(written.restored)
     }
 
@@ -250,7 +275,8 @@ impl Content {
             .remove_strangers(Path::new(""), walk.remaining())
             .map_err(failed)?;
         let mut steps = Steps::new(walk, Some(stager));
-        let written = self.write(&mut steps, &restore.folder, restore.alone, &counter)?;
+        let ends = (Path::new(&restore.path), restore.folder.as_path());
+        let written = self.write(&mut steps, ends, restore.alone, &counter)?;
         match steps.stager {
             Some(stager) => stager.finish(written).map_err(failed),
             None => Ok(written),
@@ -263,10 +289,11 @@ impl Content {
         counter
     }
 
+    /// `top`: the snapshot's folder that the steps' paths begin in.
     fn write(
         &self,
         steps: &mut Steps<'_>,
-        folder: &Path,
+        (top, folder): (&Path, &Path),
         alone: bool,
         counter: &Counter,
     ) -> Result<Staged, Error> {
@@ -289,13 +316,19 @@ impl Content {
         let stopped = || writing(folder, &"the writing thread has stopped");
         std::thread::scope(|scope| {
             let thread = scope.spawn(write);
-            let read = fetch::steps(self.blobs(), steps, |batch| {
+            let read = fetch::steps(self.blobs(), steps, |mut batch| {
+                batch.fill_gaps(|file, id| self.spare_part(top, file, id));
                 sender.send(batch).map_err(|_| stopped())
             });
             drop(sender);
             thread.join().map_err(|_| stopped())?.and(read)
         })?;
         written.restored = writer.finish()?;
+        written.restored.rescued = self
+            .spare
+            .iter()
+            .flat_map(|spare| spare.rescued.lines())
+            .collect();
         Ok(written)
     }
 

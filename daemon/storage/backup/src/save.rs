@@ -11,7 +11,7 @@
 mod busy_file;
 mod capture;
 mod catalog;
-mod chunker;
+pub(crate) mod chunker;
 mod clock;
 mod packer;
 mod part;

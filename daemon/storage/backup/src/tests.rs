@@ -9,6 +9,7 @@ mod pauses;
 mod reads;
 mod rot;
 mod sftp;
+mod spare;
 mod staging;
 
 use super::*;

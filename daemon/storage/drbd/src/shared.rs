@@ -336,7 +336,12 @@ impl Shared {
         let known = left
             .chain(states.values().filter(|state| state.wanted))
             .map(|state| (state.name.clone(), state.mount.clone()));
+        let ids = states
+            .iter()
+            .filter(|(_, state)| state.wanted && state.mount == VolumeMount::Mounted)
+            .map(|(id, state)| (state.name.clone(), id.clone()));
         let mounts = VolumeMounts {
+            ids: ids.collect(),
             is_partial,
             ..known.collect()
         };

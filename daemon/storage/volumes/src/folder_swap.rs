@@ -8,6 +8,8 @@
 use super::excluded::copy_access;
 use super::pinned::Pinned;
 use super::{folder_names, sync};
+use rustix::fs::{XattrFlags, getxattr, removexattr, setxattr};
+use rustix::io::Errno;
 use std::fs;
 use std::io::Result;
 use std::path::Path;
@@ -18,6 +20,8 @@ pub(super) const STAGING_HOME: &str = ".bramble-restore";
 pub const KEPT_IN_PLACE: [&str; 2] = [STAGING_HOME, "lost+found"];
 const LEAVING: &str = "leaving";
 pub(super) const LEFT: &str = "left";
+/// Linux's limit for an attribute, in bytes.
+const MAX_ATTRIBUTE: usize = 64 << 10;
 
 /// True once the folder may have been changed.
 pub(super) fn has_begun(sealed: &Path) -> bool {
@@ -35,17 +39,37 @@ pub(super) fn swap(sealed: &Path, folder: &Path) -> Result<()> {
     let folder: &Path = &pinned;
     if !left.try_exists()? {
         fs::create_dir_all(&leaving)?;
-        // An undo gives the folder this owner and mode back.
+        // An undo gives the folder this owner, mode and ACL back.
         copy_access(&folder.metadata()?, &leaving)?;
+        copy_acl(folder, &leaving)?;
         sync(sealed)?;
         move_entries(folder, &leaving, sealed)?;
         fs::rename(&leaving, &left)?;
         sync(sealed)?;
     }
+    copy_acl(&restored, folder)?;
     copy_access(&restored.symlink_metadata()?, folder)?;
     move_entries(&restored, folder, sealed)?;
     fs::remove_dir(&restored)?;
     sync(sealed)
+}
+
+/// Gives a folder the ACLs of another folder, as far as its file system has ACLs.
+fn copy_acl(from: &Path, to: &Path) -> Result<()> {
+    let mut value = vec![0_u8; MAX_ATTRIBUTE];
+    for name in ["system.posix_acl_access", "system.posix_acl_default"] {
+        let copied = match getxattr(from, name, &mut value[..]) {
+            Ok(length) => setxattr(to, name, &value[..length], XattrFlags::empty()),
+            Err(Errno::NODATA) => removexattr(to, name),
+            Err(error) => Err(error),
+        };
+        match copied {
+            // A file server may refuse any change of a share's top.
+            Ok(()) | Err(Errno::NODATA | Errno::NOTSUP | Errno::PERM | Errno::ACCESS) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
 }
 
 fn move_entries(from: &Path, to: &Path, sealed: &Path) -> Result<()> {
@@ -101,6 +125,22 @@ mod tests {
             swap(&sealed, &live).unwrap();
             assert_eq!(names(&live), "a b");
         }
+    }
+
+    #[test]
+    fn a_folder_gets_its_own_acl_back() {
+        const ACL: &str = "system.posix_acl_default";
+        // Version 2, and full access for the owner, the group and others.
+        let entry = |tag: u8| [tag, 0, 7, 0, 255, 255, 255, 255];
+        let acl = [&[2, 0, 0, 0][..], &entry(1), &entry(4), &entry(32)].concat();
+
+        let dir = tempfile::tempdir().unwrap();
+        fill(dir.path(), "live/x sealed/_data/a");
+        let [sealed, live] = ["sealed", "live"].map(|name| dir.path().canonicalize().unwrap().join(name));
+        setxattr(sealed.join("_data"), ACL, &acl, XattrFlags::empty()).unwrap();
+
+        swap(&sealed, &live).unwrap();
+        assert_eq!(getxattr(&live, ACL, &mut [0_u8; 64]), Ok(acl.len()));
     }
 
     #[test]

@@ -150,6 +150,7 @@ impl Volumes {
     pub fn open_folder(&self, name: &str, excluded: &Exclusions) -> Result<FolderView> {
         let view = FolderView(self.folder_view(name));
         view.close()?;
+        self.check_marks();
         self.check_not_held(name).map_err(Error::other)?;
         let folder = self.locate_folder(name, false)?;
         folder.check_no_repository(excluded)?;
@@ -224,7 +225,8 @@ impl Volumes {
         self.folder_view(path).with_extension("json")
     }
 
-    fn path_of(&self, name: &str) -> Option<String> {
+    /// The folder of the board that a path, or a volume with `device`, stands for.
+    pub(super) fn path_of(&self, name: &str) -> Option<String> {
         match name.starts_with('/') {
             true => Some(name.to_owned()),
             false => device::read(&self.find(name)?.options?).ok()?.into_folder(),

@@ -1,9 +1,14 @@
 //! Held volume names, which no container may start using for now.
 
 use super::{Journal, Side, VolumeError, Volumes, device, folder_names, marks};
+use fsutil::threads::run_blocking;
 use model::{ContainerSpec, Mismatch, OperationId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::time::Duration;
+
+/// The interval at which the data of a waiting container is examined again.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Names that are held.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,7 +22,7 @@ pub(crate) struct HeldNames {
     pub local: Option<BTreeSet<String>>,
     /// Volumes whose data disks are missing, with those disks.
     pub offline: BTreeMap<String, String>,
-    /// Volumes that lack the data which the cluster expects.
+    /// Volumes and folders that lack the data which the cluster expects.
     pub unexpected: BTreeMap<String, Mismatch>,
 }
 
@@ -28,7 +33,14 @@ impl HeldNames {
             |disk| format!("waiting for volume {name}: its disk {disk} is missing (see bramble disk ls)");
         self.undecided_reason(name)
             .or_else(|| self.offline.get(name).map(offline))
-            .or_else(|| Some(marks::reason(name, *self.unexpected.get(name)?)))
+            .or_else(|| self.unexpected_reason(name))
+    }
+
+    /// The same for a volume that lacks the expected data, or for a path in such a folder.
+    pub fn unexpected_reason(&self, name: &str) -> Option<String> {
+        let mut all = self.unexpected.iter();
+        let (held, mismatch) = all.find(|(held, _)| model::data_contains(held, name))?;
+        Some(marks::reason(held, *mismatch))
     }
 
     /// True while an operation or the managers have to decide which files a name stands for.
@@ -100,28 +112,40 @@ impl Volumes {
 
     /// Waits until no name of a container's volumes is held. A task that gave up could get an empty volume on another board.
     pub async fn wait_while_held(&self, container: &ContainerSpec) {
-        self.wait_while(container, |held, name| held.reason(name).is_some())
+        self.wait_while(sources(container), |held, name| held.reason(name).is_some())
             .await;
     }
 
     /// The same for restores and unexpected data only, before a prepared container starts. Sealed files are
     /// hard links to the volume's files, so the container would write into the restored data.
-    pub async fn wait_before_start(&self, container: &ContainerSpec) {
-        self.wait_while(container, |held, name| {
-            matches!(held.side(name), Some(Side::Restoring { .. })) || held.unexpected.contains_key(name)
+    pub async fn wait_before_start(&self, id: &str, container: &ContainerSpec) {
+        let mut names = sources(container);
+
+        // No spec names an anonymous volume.
+        if !self.unexpected().is_empty() {
+            let (this, id) = (self.clone(), id.to_owned());
+            let uses = run_blocking(move || this.used_by(&id)).await;
+            names.extend(uses.into_iter().flatten().map(|used| used.name));
+        }
+
+        self.wait_while(names, |held, name| {
+            matches!(held.side(name), Some(Side::Restoring { .. })) || held.unexpected_reason(name).is_some()
         })
         .await;
     }
 
-    async fn wait_while(&self, container: &ContainerSpec, is_held: fn(&HeldNames, &str) -> bool) {
-        let are_free = |held: &HeldNames| {
-            let mounts = container.mounts.iter().flatten();
-            let mut names = mounts.filter_map(|mount| mount.source.as_deref());
-            !names.any(|name| is_held(held, name))
-        };
+    async fn wait_while(&self, names: Vec<String>, is_held: fn(&HeldNames, &str) -> bool) {
+        let are_free = |held: &HeldNames| !names.iter().any(|name| is_held(held, name));
         let mut held = self.shared.held.subscribe();
-        // It can't close: the sender is ours.
-        let _ = held.wait_for(are_free).await;
+        loop {
+            self.recheck(&names).await;
+
+            // It can't close: the sender is ours.
+            let freed = tokio::time::timeout(RECHECK_INTERVAL, held.wait_for(are_free));
+            if freed.await.is_ok() {
+                return;
+            }
+        }
     }
 
     /// Explains to the user which volumes are waiting for a manager because a power cut interrupted their conversion.
@@ -132,6 +156,12 @@ impl Volumes {
             .filter_map(|name| held.reason(name))
             .collect()
     }
+}
+
+/// The volumes and paths that a container mounts by name.
+pub(crate) fn sources(container: &ContainerSpec) -> Vec<String> {
+    let mounts = container.mounts.iter().flatten();
+    mounts.filter_map(|mount| mount.source.clone()).collect()
 }
 
 /// The names of local volumes, for a board that has lost the list of its replicated ones.

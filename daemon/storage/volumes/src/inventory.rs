@@ -80,6 +80,10 @@ impl Volumes {
             (entry.contents, entry.created_at) =
                 (Contents::Files, entry.created_at.or(Some(model::Timestamp::MAX)));
         }
+        inventory.marks = self.recorded_marks(|name| {
+            let entry = inventory.volumes.get(name);
+            entry.is_some_and(|entry| !model::is_anonymous_name(name) && entry.contents != Contents::Device)
+        });
         inventory.set_aside = self.set_aside_entries();
         // After the volumes: a move retires a mark without the lock.
         inventory.retired_marks = Some(self.shared.marks.retired());

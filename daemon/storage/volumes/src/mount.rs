@@ -190,6 +190,11 @@ impl Volumes {
                 if let Some(device) = device {
                     device.mount(&this.data(&used.name)).map_err(Error::Fatal)?;
                 }
+                if this.is_replicated(&used.name) {
+                    this.check_replicated(&used.name);
+                    this.check_not_held(&used.name)?;
+                }
+
                 let failed = |error: std::io::Error| {
                     Error::Temporary(format!(
                         "populating the volume {} from the image: {error}. To start without the image's files, \

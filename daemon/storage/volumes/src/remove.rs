@@ -34,6 +34,12 @@ impl Volumes {
             Some(_) => {}
         }
         self.check_mark(name);
+        if let Some(mismatch) = self.shared.held.borrow().unexpected.get(name) {
+            return Err(VolumeError::Failed(format!(
+                "remove {name}: the volume {}. Restore it or accept it first: \"bramble status\" shows the choices",
+                mismatch.predicate(name, "this board")
+            )));
+        }
         self.check_not_held(name)?;
         let users = self.users(name)?;
         if !users.is_empty() {

@@ -19,6 +19,8 @@ const JUST_STARTED: &str =
 impl Volumes {
     /// Lists users' volumes whose files are on this board now, with their folders: local ones, and replicated ones that this board writes.
     pub fn with_files(&self) -> Vec<(String, PathBuf)> {
+        let replicated = self.replicated_names();
+        replicated.iter().for_each(|name| self.check_replicated(name));
         self.check_marks();
         let unexpected = self.unexpected();
 
@@ -35,7 +37,7 @@ impl Volumes {
             .iter()
             .filter(|(_, mount)| **mount == VolumeMount::Mounted);
         let mounted = mounted.map(|(name, _)| name.clone());
-        names.extend(mounted.filter(|name| !model::is_being_filled(name)));
+        names.extend(mounted.filter(|name| !model::is_being_filled(name) && !unexpected.contains(name)));
         drop(mounts);
         names
             .into_iter()
@@ -103,10 +105,12 @@ impl Volumes {
         self.prepare_restored(folder, name)?;
         if self.is_replicated(name) {
             let (place, data) = (self.folder(name), folder.join("_data"));
-            let replaced = replace_unused(&data, &place.join("_data"), &data);
-            return replaced
-                .and_then(|()| sync(&place))
-                .map_err(|error| broken(name, &error));
+            let replaced = self
+                .mark_restored_files(name, &data)
+                .and_then(|()| replace_unused(&data, &place.join("_data"), &data))
+                .and_then(|()| sync(&place));
+            self.check_replicated(name);
+            return replaced.map_err(|error| broken(name, &error));
         }
         let _lock = self.shared.lock.lock();
         // The name of one that is being moved is free for a moment, and may be needed again.

@@ -186,6 +186,7 @@ impl Volumes {
             if name.starts_with('/') || self.saved_folder(name).is_some() {
                 self.swap_folder(id, journal, name)
                     .map_err(|error| broken(name, &error))?;
+                self.mark_restored_folder(name);
             } else if waits(name, staged) {
                 let _lock = self.shared.lock.lock();
                 let folder = self

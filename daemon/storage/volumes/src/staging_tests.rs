@@ -272,7 +272,12 @@ async fn a_prepared_container_starts_only_after_the_swap() {
         mounts: Some(vec![mount]),
         ..model::ContainerSpec::default()
     };
-    let start = || tokio::time::timeout(std::time::Duration::ZERO, volumes.wait_before_start(&container));
+    let start = || {
+        tokio::time::timeout(
+            std::time::Duration::ZERO,
+            volumes.wait_before_start("c1", &container),
+        )
+    };
     assert!(start().await.is_err());
     volumes.settle(&id(), true).unwrap();
     assert!(start().await.is_ok());

@@ -138,10 +138,9 @@ impl Volumes {
                 continue;
             }
             match self.users(&used.name) {
-                Ok(users) if users.iter().all(|user| user == container) && goes(&used) => {
-                    gone.extend(self.put_aside(&used.name)?);
-                }
-                Ok(_) => {}
+                Ok(users) if users.iter().any(|user| user != container) => {}
+                Ok(_) if goes(&used) => gone.extend(self.put_aside(&used.name)?),
+                Ok(_) => self.end_check(&used.name),
                 Err(error) => tracing::warn!(%error, "removing an anonymous volume failed"),
             }
         }

@@ -14,6 +14,7 @@ pub(crate) mod images;
 mod info;
 mod on_node;
 pub(crate) mod operations;
+pub(crate) mod outlook;
 mod plugins;
 mod portainer_agent;
 mod registry;
@@ -91,6 +92,7 @@ pub(crate) fn routes(state: ApiState) -> Router {
         .merge(operations::routes_of_leader(&state))
         .merge(restores::routes(&state))
         .merge(undo::routes(&state))
+        .merge(outlook::routes(&state))
         .merge(compose::routes())
         .merge(floating::routes(&state))
         .merge(takeover::routes())

@@ -101,7 +101,7 @@ async fn plan(state: &ApiState, leader: Leader, wish: &RestoreWish) -> Result<Re
             Ok(mut plan) => {
                 let questions = outlook::questions(&known.input, &plan);
                 plan.notices
-                    .extend(Box::pin(super::undo::notices(state, questions)).await);
+                    .extend(Box::pin(super::outlook::notices(state, questions)).await);
                 return Ok(plan);
             }
             Err(Unplanned::Refused(error)) => return Err(error),

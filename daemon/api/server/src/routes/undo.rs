@@ -4,34 +4,26 @@
 //! calls the boards.
 
 use crate::Error;
+use crate::peers::calls;
 use crate::peers::proxy::forward_to_leader;
-use crate::peers::{Call, Target, calls};
 use crate::routes::{ensure_store, restores};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::middleware::from_fn_with_state;
-use axum::routing::{get, post, put};
+use axum::routing::{get, post};
 use axum::{Json, Router};
-use controlapi::restores::outlook::{self, Question};
 use controlapi::restores::undo::{self, Part};
-use futures::future::join_all;
 use httpd::body::ExactJson;
 use httpd::{HttpError, JsonList};
-use management::{OutlookWish, RestoreNotice, RestoreSubject, UndoOutcome, UndoWish, Undoable};
-use model::{AsideCause, IntendedAction, Node, NodeId, OperationId, VolumeOutlook};
+use management::{RestoreSubject, UndoOutcome, UndoWish, Undoable};
+use model::{AsideCause, OperationId};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
-/// The path at which a board answers a [`Question`].
-pub(crate) const BOARD_OUTLOOK: &str = "/bramble/board/outlook";
 /// The path at which a board takes an [`AsideOrder`].
 pub(crate) const BOARD_SET_ASIDE: &str = "/bramble/board/set-aside";
 
-/// Longer than a board counts files.
-const OUTLOOK_TIMEOUT: Duration = Duration::from_secs(10);
-/// The volumes of one question.
-const MAX_VOLUMES: usize = 256;
 /// For a board's next inventory.
 const INVENTORY_TIMEOUT: Duration = Duration::from_secs(30);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -50,10 +42,8 @@ pub(crate) fn routes(state: &ApiState) -> Router<ApiState> {
     Router::new()
         .route("/bramble/undo", get(list).post(take_back))
         .route("/bramble/undo/delete", post(delete))
-        .route("/bramble/undo/outlook", put(look_ahead))
         .layer(from_fn_with_state(state.clone(), forward_to_leader))
         .layer(from_fn_with_state(state.clone(), ensure_store))
-        .route(BOARD_OUTLOOK, put(answer_question))
         .route(BOARD_SET_ASIDE, post(answer_order))
 }
 
@@ -129,7 +119,12 @@ async fn order_all(state: &ApiState, parts: &[Part], undo: Option<OperationId>) 
             undo: undo.clone(),
         };
         match state.other_board(node.as_str()).await? {
-            Some(node) => call_with_retry(state, &node, || calls::order_set_aside(&order)).await?,
+            Some(node) => {
+                state
+                    .peers()
+                    .call_with_retry(&node, calls::order_set_aside(&order))
+                    .await?
+            }
             None => obey(state, order).await?,
         }
     }
@@ -150,17 +145,6 @@ async fn order_all(state: &ApiState, parts: &[Part], undo: Option<OperationId>) 
     Ok(())
 }
 
-/// Retries once: the pooled connection to a board that has just restarted still looks open.
-async fn call_with_retry<T>(state: &ApiState, node: &Node, call: impl Fn() -> Call<T>) -> Result<T, Error> {
-    match state.peers().call(Target::Node(node), call()).await {
-        Err(Error::Unavailable(_)) => {}
-        answer => return answer,
-    }
-
-    sleep(CHECK_INTERVAL).await;
-    state.peers().call(Target::Node(node), call()).await
-}
-
 async fn answer_order(
     State(state): State<ApiState>,
     ExactJson(order): ExactJson<AsideOrder>,
@@ -178,48 +162,4 @@ async fn obey(state: &ApiState, order: AsideOrder) -> Result<(), Error> {
         }
         None => state.backend.delete_set_aside(order.action, order.volume).await,
     }
-}
-
-async fn look_ahead(
-    State(state): State<ApiState>,
-    ExactJson(wish): ExactJson<OutlookWish>,
-) -> Result<Json<Vec<RestoreNotice>>, HttpError> {
-    if wish.volumes.len() > MAX_VOLUMES {
-        return Err(Error::Invalid(format!("a question can have at most {MAX_VOLUMES} volumes")).into());
-    }
-
-    let input = state.backend.view().await?.reveal_restore_input();
-    let question = |name: &String| outlook::question(&input, name, wish.action);
-    let questions = wish.volumes.iter().filter_map(question).collect();
-    Ok(Json(Box::pin(notices(&state, questions)).await))
-}
-
-/// Asks the boards, and words their answers.
-pub(super) async fn notices(state: &ApiState, questions: Vec<Question>) -> Vec<RestoreNotice> {
-    let answers = questions.into_iter().map(async |question| {
-        let answer = match &question.node {
-            Some(node) => {
-                let asked = timeout(OUTLOOK_TIMEOUT, ask(state, node, &question)).await;
-                Some(asked.unwrap_or_else(|_| Err(Error::Unavailable("no answer".to_owned()))))
-            }
-            None => None,
-        };
-        (question, answer)
-    });
-    outlook::notices(&join_all(answers).await)
-}
-
-async fn ask(state: &ApiState, node: &NodeId, question: &Question) -> Result<VolumeOutlook, Error> {
-    let Question { volume, action, .. } = question;
-    match state.other_board(node.as_str()).await? {
-        Some(node) => call_with_retry(state, &node, || calls::outlook(volume, *action)).await,
-        None => state.backend.outlook(volume.clone(), *action).await,
-    }
-}
-
-async fn answer_question(
-    State(state): State<ApiState>,
-    ExactJson((volume, action)): ExactJson<(String, IntendedAction)>,
-) -> Result<Json<VolumeOutlook>, HttpError> {
-    Ok(Json(state.backend.outlook(volume, action).await?))
 }

@@ -31,7 +31,8 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
         let containers = member.spec.task_template.container_spec.iter();
         let mounts = containers.flat_map(|container| container.mounts.iter().flatten());
         for (name, contents) in mounts.filter_map(|mount| written_outside(view, mount)) {
-            let is_saved = contents == Contents::Device && included.contains(&name);
+            let is_saved = contents == Contents::Device
+                && included.iter().any(|outer| model::data_contains(outer, &name));
             if !is_saved && !choice(member).excludes_all_of(&name) {
                 by_app.entry(member.app()).or_default().insert(name);
             }

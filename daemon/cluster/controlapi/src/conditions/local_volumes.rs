@@ -1,9 +1,10 @@
 //! Conditions of local volumes and folders, and of the services that wait for them.
 
+use super::wrong_data::HeldData;
 use crate::ClusterView;
 use model::{
-    Condition, ConditionKind, Contents, LocalCopy, LocalVolume, Mismatch, RemedyAction, Service, Severity,
-    Subject, SubjectKind, first_names, notice,
+    Condition, ConditionKind, Contents, LocalCopy, LocalVolume, Mismatch, Service, Severity, Subject,
+    SubjectKind, first_names, notice,
 };
 use plan::{DataWait, data_waits};
 use rand::Rng;
@@ -93,32 +94,14 @@ fn wrong_data(cluster: &ClusterView, volume: &LocalVolume, copy: &LocalCopy) -> 
     // A board with another card holds the volume's name too.
     let is_missing = copy.contents == Contents::Missing && copy.mark.is_some();
     let mismatch = copy.mismatch.or(is_missing.then_some(Mismatch::Absent));
-    let mismatch = mismatch.filter(|_| cluster.view.node(&copy.node).is_some())?;
-    let (name, board) = (&volume.name, board_of(volume, copy));
-
-    let message = format!("it {}, so no program may use it", mismatch.predicate(&copy.board));
-    let mut choices = Vec::new();
-    if copy.mismatch == Some(Mismatch::Absent) {
-        choices.push("a repair of the file system may have moved its folder to lost+found".to_owned());
-    }
-    if volume.last_backup.is_some() || volume.second_backup.is_some() {
-        choices.push(format!(
-            "\"bramble restore --volume {name} --replace\" continues from the last backup"
-        ));
-    }
-    choices.push(mismatch.acceptance(name, board));
-
-    let node = if mismatch == Mismatch::Absent {
-        ""
-    } else {
-        copy.node.as_str()
+    let held = HeldData {
+        name: &volume.name,
+        node: &cluster.view.node(&copy.node)?.id,
+        board: board_of(volume, copy),
+        mismatch: mismatch?,
+        has_other_card: copy.mismatch.is_none(),
     };
-    let condition = Condition::new(ConditionKind::WrongData, message);
-    Some(
-        condition
-            .advise(choices.join("; "))
-            .offer(RemedyAction::AcceptData, node),
-    )
+    Some(held.condition(cluster))
 }
 
 fn twins(cluster: &ClusterView, volume: &LocalVolume) -> Option<Condition> {

@@ -18,6 +18,7 @@ mod remote;
 mod replicated_volumes;
 mod room;
 mod services;
+mod wrong_data;
 
 pub use boards::of_boards;
 
@@ -61,6 +62,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     all.extend(git_links::conditions(cluster));
     all.extend(image_updates::conditions(cluster));
     all.extend(local_volumes::conditions(cluster));
+    all.extend(wrong_data::of_records(cluster));
     all.extend(replicated_volumes::conditions(cluster, rng));
     all.extend(backups::conditions(cluster));
     all.extend(backup_age::conditions(cluster));

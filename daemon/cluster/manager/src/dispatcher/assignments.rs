@@ -5,12 +5,17 @@
 use super::file_contents;
 use super::network_state::drain_timeout;
 use super::sleep::{Permits, with_policy};
-use model::{ExpectedMarks, FileKey, LocalVolume, NodeId, SleepPolicy, Task, TaskId, TaskState};
+use model::{
+    ExpectedMarks, FileKey, LocalVolume, MarkRecord, NodeId, ReplicatedVolume, SleepPolicy, Task, TaskId,
+    TaskState,
+};
 use state::{Kind as _, Table, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use tokio::time::Instant;
+
+type MarkTables = (Table<LocalVolume>, Table<ReplicatedVolume>, Table<MarkRecord>);
 
 /// The assignments that a node was sent.
 #[derive(Debug, Default)]
@@ -25,8 +30,8 @@ pub(super) struct SentAssignments {
     files: BTreeMap<FileKey, u64>,
     /// Tasks that are to end, which their node does not know yet, and since when.
     held: BTreeMap<TaskId, Instant>,
-    /// The marks of its volumes, and the table that they were taken from.
-    marks: (ExpectedMarks, Option<Table<LocalVolume>>),
+    /// The marks of its data, and the tables that they were taken from.
+    marks: (ExpectedMarks, Option<MarkTables>),
     /// False before the first message of the session, which must name all tasks.
     begun: bool,
 }
@@ -143,19 +148,19 @@ impl SentAssignments {
 
     /// The marks of a node's volumes, if they differ from those that the node got last. Notes them as sent.
     fn other_marks(&mut self, view: &View, node: &NodeId) -> Option<ExpectedMarks> {
-        let ((sent, source), table) = (&mut self.marks, LocalVolume::table(view));
-        if source
-            .replace(table.clone())
-            .is_some_and(|source| source.ptr_eq(table))
+        let (sent, source) = &mut self.marks;
+        let (local, replicated, records) = (
+            LocalVolume::table(view),
+            ReplicatedVolume::table(view),
+            MarkRecord::table(view),
+        );
+        let before = source.replace((local.clone(), replicated.clone(), records.clone()));
+        if before.is_some_and(|old| old.0.ptr_eq(local) && old.1.ptr_eq(replicated) && old.2.ptr_eq(records))
         {
             return None;
         }
 
-        let marks = view.local_volumes().filter_map(|volume| {
-            let mark = volume.copy_on(node)?.mark.clone()?;
-            Some((volume.name.clone(), mark))
-        });
-        let marks: ExpectedMarks = marks.collect();
+        let marks = plan::expected_marks(view, node);
         (std::mem::replace(sent, marks.clone()) != marks).then_some(marks)
     }
 

@@ -10,7 +10,9 @@
 use super::common::Common;
 use super::network_map::Topology;
 use crate::ManagerContext;
-use model::{Config, ImageName, LocalVolume, Node, NodeId, ReplicatedVolume, Secret, Service, Task};
+use model::{
+    Config, ImageName, LocalVolume, MarkRecord, Node, NodeId, ReplicatedVolume, Secret, Service, Task,
+};
 use parking_lot::Mutex;
 use state::{Kind, View, changed};
 use std::collections::{BTreeSet, HashMap};
@@ -219,6 +221,15 @@ fn with_other_orders(old: &View, new: &View) -> Concerned {
     );
     let marked = both::<LocalVolume>(old, new).flat_map(|volume| &volume.copies);
     nodes.extend(marked.filter(|copy| copy.mark.is_some()).map(|copy| &copy.node));
+    for record in both::<MarkRecord>(old, new) {
+        let replicated = new.volumes().filter(|volume| volume.spec.name == record.name);
+        nodes.extend(
+            replicated
+                .flat_map(|volume| &volume.copies)
+                .map(|copy| &copy.node),
+        );
+        nodes.extend(record.boards.keys());
+    }
     nodes.extend(tasks.iter().filter_map(|task| task.node_id.as_ref()));
     Concerned::Nodes(nodes.into_iter().cloned().collect())
 }

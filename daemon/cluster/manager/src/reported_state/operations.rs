@@ -2,7 +2,7 @@
 
 use super::{ReportedState, shortened};
 use management::StepEvent;
-use model::{MAX_INVENTORY, Mention, NodeId, OperationId, VolumeInventory};
+use model::{DataMark, MAX_INVENTORY, Mention, NodeId, OperationId, VolumeInventory};
 use plan::StepReport;
 use std::sync::Arc;
 
@@ -77,6 +77,11 @@ fn bounded(mut inventory: VolumeInventory) -> VolumeInventory {
     for entry in inventory.volumes.values_mut() {
         entry.data_disk.take_if(|name| !model::is_disk_name(name));
     }
+    inventory.marks.retain(|name, mark| {
+        let is_valid = |mark: &DataMark| !mark.is_set() || DataMark::is_id(&mark.id);
+        model::check_data_name(name).is_ok() && mark.as_ref().is_none_or(is_valid)
+    });
+    inventory.marks = inventory.marks.into_iter().take(MAX_INVENTORY).collect();
     inventory
         .set_aside
         .retain(|entry| model::is_id(entry.id.as_str()) && model::check_data_name(&entry.volume).is_ok());

@@ -13,8 +13,8 @@ use super::task_index::TaskIndex;
 use crate::scheduler::NodeInfo;
 use management::{App, Operation};
 use model::{
-    Config, LocalVolume, Network, NetworkId, Node, NodeId, NodeState, ReplicatedVolume, Secret, Service,
-    ServiceId, Task, TaskId, Timestamp,
+    Config, LocalVolume, MarkRecord, Network, NetworkId, Node, NodeId, NodeState, ReplicatedVolume, Secret,
+    Service, ServiceId, Task, TaskId, Timestamp,
 };
 use spec::LabelOptions;
 use state::{Kind as _, Table, View, changed};
@@ -35,6 +35,7 @@ pub struct PlanCache {
     pub(super) networks: Table<Network>,
     pub(super) volumes: Table<ReplicatedVolume>,
     pub(super) local_volumes: Table<LocalVolume>,
+    pub(super) mark_records: Table<MarkRecord>,
     pub(super) operations: Table<Operation>,
     pub(super) apps: Table<App>,
     pub(super) tasks: TaskIndex,
@@ -195,7 +196,10 @@ impl PlanCache {
         let is_changed =
             (&volumes, &local_volumes, &operations) != (&self.volumes, &self.local_volumes, &self.operations);
         (self.volumes, self.local_volumes, self.operations) = (volumes, local_volumes, operations);
-        is_changed
+
+        let records = MarkRecord::table(&self.view);
+        let are_records_changed = std::mem::replace(&mut self.mark_records, records.clone()) != *records;
+        is_changed || are_records_changed
     }
 }
 

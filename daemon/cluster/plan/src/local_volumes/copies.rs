@@ -24,7 +24,7 @@ enum Sighting<'a> {
 }
 
 /// The inventory of a node that has a session. An older one may miss what tasks have written since.
-pub(super) fn inventory<'a>(draft: &Draft<'a>, node: &Node) -> Option<&'a VolumeInventory> {
+pub(crate) fn inventory<'a>(draft: &Draft<'a>, node: &Node) -> Option<&'a VolumeInventory> {
     let inventory = draft.reports.inventories.get(&node.id)?;
     (node.status.state == NodeState::Ready).then_some(&**inventory)
 }

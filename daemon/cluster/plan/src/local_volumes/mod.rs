@@ -15,6 +15,7 @@ mod users;
 mod waiting;
 
 pub(crate) use binding::{Anchor, Binding, is_misplaced};
+pub(crate) use copies::inventory;
 pub(crate) use users::{Sharing, sharing, user};
 pub(crate) use waiting::wait;
 pub use waiting::{DataWait, data_waits};

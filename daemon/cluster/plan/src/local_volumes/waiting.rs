@@ -94,7 +94,7 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
     let mismatch = anchor.mismatch.filter(|_| node.is_some());
     let (message, first) = match (node, anchor.contents, &anchor.missing_disk, mismatch) {
         (.., Some(mismatch)) => (
-            title.and(format!(" {}", mismatch.predicate(board))),
+            title.and(format!(" {}", mismatch.predicate(name, board))),
             String::new(),
         ),
         (_, _, Some(disk), _) => (
@@ -124,16 +124,10 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
         scheduler::board_to_continue(draft, service.app(), |node| may_run(service, node))
     });
     let stack = service.and_then(|service| service.spec.stack());
-    let other = match mismatch {
-        Some(_) => board.clone(),
-        None => other.map_or_else(|| "BOARD".to_owned(), |node| draft.node_name(node)),
-    };
+    let other = other.map_or_else(|| "BOARD".to_owned(), |node| draft.node_name(node));
     let with_files = match anchor.volume.is_folder() {
         true => format!("\"bramble volume use {name} {other}\" continues with the same folder on {other}"),
-        false if mismatch.is_some() => match stack {
-            Some(app) => format!("\"bramble restore --app {app}\" continues from the last backup"),
-            None => format!("\"bramble restore --volume {name} --replace\" continues from the last backup"),
-        },
+        false if mismatch.is_some() => Mismatch::restoration(name, stack),
         false if stack.is_some() => format!(
             "\"bramble app continue {} {other}\" continues from the last backup",
             stack.unwrap_or_default()

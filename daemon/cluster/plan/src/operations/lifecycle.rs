@@ -6,7 +6,7 @@
 //!    undo        queued         waiting        commit, or undo                  queued
 //! ```
 
-use super::restores::swap;
+use super::restores::{damage, swap};
 use super::{
     Failure, Next, Outcome, absence, add_note, apps, automatic, backups, check_release, claims, followers,
     moves, present, replicated_moves,
@@ -76,6 +76,9 @@ fn decide(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Next, Fail
         .flatten()
         .flat_map(|output| output.notes.clone())
         .collect();
+    let rescued = outcome.iter().flatten().flat_map(|output| &output.backup.rescued);
+    damage::report_rescued(draft, operation, &Vec::from_iter(rescued.cloned()));
+
     let next = super::next(draft, operation, outcome);
     if !matches!(next, Ok(Next::Wait)) {
         notes

@@ -61,7 +61,8 @@ const STEPS: [(&str, Step); 23] = [
 ];
 
 /// The steps for an app with an included folder, which is neither moved nor replicated.
-const FOLDER_STEPS: [(&str, Step); 8] = [
+const FOLDER_STEPS: [(&str, Step); 9] = [
+    ("lose the folder", wrong_data::lose_folder),
     ("edit, and roll back", edit),
     ("update", update),
     ("update to a bad release", update_badly),

@@ -3,7 +3,7 @@
 
 use super::home::{Home, VOLUMES};
 use super::is_replicated;
-use crate::simulated::{disks, node_id};
+use crate::simulated::{disks, node_id, recorded_marks};
 use model::NodeState;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
@@ -11,7 +11,7 @@ use rand::rngs::StdRng;
 /// A repair of the file system takes the database's volume away.
 pub fn lose_volume(home: &mut Home, rng: &mut StdRng) {
     if is_replicated(home) {
-        return;
+        return spoil(home, rng, ("shop_db", "rows"), false);
     }
     home.back_up();
     home.pass(2);
@@ -20,7 +20,7 @@ pub fn lose_volume(home: &mut Home, rng: &mut StdRng) {
     let place = (node_id(board), "rows".to_owned());
     let disks = &mut home.simulated.disks;
     let (rows, mark) = (disks.rows.remove(&place), disks.marks.remove(&place));
-    until_held(home, rng, "is gone from");
+    until_held(home, rng, "shop_db", "is gone from");
 
     if rng.random() {
         home.carry_out(&home.recovery(board)).unwrap();
@@ -35,7 +35,7 @@ pub fn lose_volume(home: &mut Home, rng: &mut StdRng) {
 /// The database's board gets an image of its card from before the last backup.
 pub fn go_back_in_time(home: &mut Home, rng: &mut StdRng) {
     if is_replicated(home) {
-        return;
+        return spoil(home, rng, ("shop_db", "rows"), true);
     }
     let board = home.boards()[0];
     let node = node_id(board);
@@ -60,7 +60,7 @@ pub fn go_back_in_time(home: &mut Home, rng: &mut StdRng) {
         .retired
         .insert(node.clone(), retired.get(&node).cloned().unwrap_or_default());
     home.simulated.board_is(board, NodeState::Ready);
-    until_held(home, rng, "bramble volume use rows");
+    until_held(home, rng, "shop_db", "bramble volume use rows");
 
     if rng.random() {
         home.carry_out(&home.recovery(board)).unwrap();
@@ -70,8 +70,64 @@ pub fn go_back_in_time(home: &mut Home, rng: &mut StdRng) {
     until_released(home);
 }
 
-/// Neither time nor a new leader lets the database start.
-fn until_held(home: &mut Home, rng: &mut StdRng, explanation: &str) {
+/// The disk with an included folder is not mounted, or is an older copy.
+pub fn lose_folder(home: &mut Home, rng: &mut StdRng) {
+    let web = home.member("shop_web").map(|web| &web.spec.task_template);
+    for folder in web.map(spec::BackupChoice::checked).unwrap_or_default().included {
+        let is_older = rng.random();
+        spoil(home, rng, ("shop_web", &folder), is_older);
+    }
+}
+
+/// A service's replicated volume or folder loses its files, or goes back to the time before its last backup.
+fn spoil(home: &mut Home, rng: &mut StdRng, (service, name): (&str, &str), is_older: bool) {
+    home.back_up();
+    home.until_running();
+
+    let node = node_id(home.board_of(service));
+    let Some(data) = recorded_marks::data_of(&home.simulated, &node, name) else {
+        return;
+    };
+    let good = home.simulated.disks.recorded[&data].clone();
+    let older = good.clone().map(|mark| model::DataMark {
+        generation: mark.generation - 1,
+        ..mark
+    });
+    home.simulated
+        .disks
+        .recorded
+        .insert(data.clone(), older.filter(|_| is_older));
+
+    // The board stops a program that runs on such data.
+    let task = home.running(service).remove(0);
+    home.simulated.fail(&task.id);
+    until_held(
+        home,
+        rng,
+        service,
+        if is_older { "has gone back" } else { "is gone from" },
+    );
+
+    match rng.random_range(0..3) {
+        0 => home.carry_out(&home.last_restore().unwrap()).map(drop).unwrap(),
+        1 => drop(home.simulated.disks.recorded.insert(data, good)),
+        _ => {
+            disks::request(&mut home.simulated, |one| {
+                if is_older {
+                    controlapi::local_volumes::use_copy(&one.view, &one.reports, name, &node, one.now)
+                } else {
+                    controlapi::local_volumes::start_empty(&one.view, &one.reports, name, one.now)
+                }
+            })
+            .unwrap();
+            assert!(home.is_told("backup-passed-over"), "{:#?}", home.conditions());
+        }
+    }
+    until_released(home);
+}
+
+/// Neither time nor a new leader lets the service start.
+fn until_held(home: &mut Home, rng: &mut StdRng, service: &str, explanation: &str) {
     home.pass(2);
     assert!(
         home.is_told("wrong-data") && home.is_told(explanation),
@@ -83,7 +139,7 @@ fn until_held(home: &mut Home, rng: &mut StdRng, explanation: &str) {
         home.simulated.new_leader();
     }
     home.pass(rng.random_range(10..90));
-    assert!(home.is_told("wrong-data") && home.running("shop_db").is_empty());
+    assert!(home.is_told("wrong-data") && home.running(service).is_empty());
 }
 
 fn until_released(home: &mut Home) {
@@ -119,6 +175,24 @@ fn programs_wait_for_data_that_a_card_has_lost() {
 
     for seed in 0..4 {
         let (home, rng) = (&mut Home::new(seed, None), &mut StdRng::seed_from_u64(seed));
+        lose_volume(home, rng);
+        go_back_in_time(home, rng);
+    }
+}
+
+#[test]
+fn programs_wait_for_their_folder_and_their_replicated_volume() {
+    use rand::SeedableRng as _;
+
+    for seed in 0..8 {
+        let rng = &mut StdRng::seed_from_u64(seed);
+        let home = Home::new(seed, None);
+        let home = &mut crate::saved_folders::with_folder(home, spec::INCLUDE_LABEL, "/mnt/srv/mail");
+        lose_folder(home, rng);
+
+        let home = &mut Home::new(seed, None);
+        super::protect(home, rng);
+        assert!(is_replicated(home));
         lose_volume(home, rng);
         go_back_in_time(home, rng);
     }

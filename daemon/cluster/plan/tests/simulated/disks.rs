@@ -2,6 +2,7 @@
 //! its count.
 
 use super::SimulatedCluster;
+use super::recorded_marks::{self, RecordedMarks};
 use bramble_plan::StepReport;
 use management::*;
 use model::*;
@@ -23,6 +24,7 @@ pub struct Disks {
     /// The IDs of the marks whose rows each board has removed or replaced on request.
     pub retired: BTreeMap<NodeId, BTreeSet<String>>,
     marks_made: u64,
+    pub recorded: RecordedMarks,
     /// Volumes that no container may use, by the operation that holds them; true of those that have arrived.
     pub held: BTreeMap<Place, (OperationId, bool)>,
     /// The restored rows that wait beside their volumes, by the operation that has sealed them.
@@ -94,6 +96,7 @@ pub fn is_unexpected(simulated: &SimulatedCluster, place: &Place) -> bool {
     let retired = simulated.disks.retired.get(&place.0).cloned().unwrap_or_default();
     let expected = copy.and_then(|copy| copy.mark.as_ref());
     expected.is_some_and(|mark| mark.compare(simulated.disks.marks.get(place), &retired).is_some())
+        || recorded_marks::is_unexpected(simulated, &place.0, &place.1)
 }
 
 fn local_mounts(simulated: &SimulatedCluster, task: &Task) -> Vec<spec::DataMount> {
@@ -389,6 +392,7 @@ fn report(simulated: &mut SimulatedCluster) {
             set_aside: set_aside.map(|(_, (entry, _))| entry.clone()).collect(),
             disk: format!("{} {:?}", node.id, simulated.disks.cards.get(&node.id)),
             is_complete: true,
+            marks: recorded_marks::of_board(simulated, &node.id),
             volumes: volumes.collect(),
             retired_marks: Some(simulated.disks.retired.get(&node.id).cloned().unwrap_or_default()),
             data_disks: BTreeSet::new(),

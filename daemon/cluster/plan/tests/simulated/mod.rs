@@ -10,6 +10,7 @@ pub mod devices;
 pub mod disks;
 mod effort;
 pub mod laws;
+pub mod recorded_marks;
 pub mod spec;
 pub mod volumes;
 

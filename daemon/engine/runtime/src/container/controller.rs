@@ -65,7 +65,7 @@ impl Container {
 
     pub(super) async fn wait_for_valid_data(&self) {
         if let Some(container) = self.spec() {
-            Box::pin(self.engine.volumes.wait_before_start(container)).await;
+            Box::pin(self.engine.volumes.wait_before_start(&self.id, container)).await;
         }
     }
 

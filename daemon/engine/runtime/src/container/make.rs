@@ -47,6 +47,9 @@ impl Container {
         {
             oci::find_volumes(container, &self.engine.places(&self.id).volumes);
         }
+        if let Some(container) = &task.spec.container_spec {
+            Box::pin(self.engine.volumes.check_folders(container)).await?;
+        }
         self.make_sources(&mut task).await?;
         secrets::fill_placeholders(&self.engine.secrets, &mut task).await?;
         let container = task.spec.container_spec.as_ref().unwrap_or(&default);
@@ -69,6 +72,7 @@ impl Container {
         let mut uses = oci::uses(&self.id, &image.config, container)?;
         uses.iter_mut().for_each(|used| set_owner(used, &user));
         Box::pin(self.acquire_volumes(uses.clone(), layers)).await?;
+        Box::pin(self.engine.volumes.begin_checks(self.lasting_data(&uses))).await;
         let (mounted, copies) = self.secrets_and_configs(container);
         give_to(&user, copies).await?;
         let mounted_images = Box::pin(self.hold_mounted_images(container)).await?;
@@ -95,6 +99,19 @@ impl Container {
         let check = health_check(&task, container, &image.config)?;
         self.write_files(&parts, check).await?;
         self.record(image.name, image.id, spec).await
+    }
+
+    /// Its included folders, and the anonymous volumes that it will mount again. A service's next task gets
+    /// new anonymous volumes.
+    fn lasting_data(&self, uses: &[Use]) -> Vec<String> {
+        let standalone = self.task.origin.standalone.as_ref();
+        let is_kept = standalone.is_some_and(|container| !container.auto_remove);
+        let anonymous = uses
+            .iter()
+            .filter(|used| is_kept && used.anonymous && used.options.is_none());
+
+        let included = spec::BackupChoice::checked(&self.task.spec).included;
+        anonymous.map(|used| used.name.clone()).chain(included).collect()
     }
 
     /// The secrets and configs that it mounts, and the configs that are copied into its volumes.

@@ -2,6 +2,7 @@
 //!
 //! Each verdict has hysteresis, so that a reading near a threshold does not make the cluster flap.
 
+use crate::board::readings::FORCED_REPAIRS;
 use crate::board::readings::Readings;
 use model::{Condition, ConditionKind, DiskFault, Notice};
 use std::time::Duration;
@@ -104,6 +105,16 @@ fn wear(readings: &Readings) -> Vec<Condition> {
             PREPARE,
         )
     });
+    let repairs = readings.data_repairs.filter(|repairs| *repairs > 0).map(|repairs| {
+        let s = if repairs == 1 { "" } else { "s" };
+        let message = format!(
+            "the data partition has needed {repairs} forced repair{s}, which may have moved files to /data/lost+found"
+        );
+        let advice = format!(
+            "check your apps' files, and have a spare card ready. \"sudo rm /{FORCED_REPAIRS}\" on the board ends this warning"
+        );
+        Condition::new(ConditionKind::CardWorn, message).advise(advice)
+    });
     let spare = match readings.card_spare_level {
         Some(2) => Some(worn("80 % of the card's spare blocks are used", PREPARE)),
         Some(3) => Some(worn("the card's spare blocks are used up", REPLACE)),
@@ -111,7 +122,7 @@ fn wear(readings: &Readings) -> Vec<Condition> {
     };
     let life = readings.card_life_used_percent.filter(|percent| *percent > 100);
     let life = life.map(|_| worn("the card has exceeded its rated write endurance", REPLACE));
-    [errors, spare, life].into_iter().flatten().collect()
+    [errors, repairs, spare, life].into_iter().flatten().collect()
 }
 
 #[cfg(test)]

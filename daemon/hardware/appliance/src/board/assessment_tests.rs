@@ -132,3 +132,18 @@ proptest! {
         prop_assert_eq!(assess(&Readings::default(), RECOVERY_TIME, &before), Assessment::default());
     }
 }
+
+#[test]
+fn a_forced_repair_is_a_warning_although_it_resets_the_errors() {
+    let root = tempfile::tempdir().unwrap();
+    std::fs::create_dir(root.path().join("data")).unwrap();
+    std::fs::write(root.path().join(FORCED_REPAIRS), "2\n").unwrap();
+
+    let readings = Readings::read(&crate::board::Files::below(root.path()), root.path(), None);
+    let warnings = wear(&readings);
+    assert!(
+        warnings[0]
+            .text()
+            .contains("2 forced repairs, which may have moved files to /data/lost+found")
+    );
+}

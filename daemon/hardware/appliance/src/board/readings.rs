@@ -10,6 +10,9 @@ use serde::Serialize;
 use serde_with::skip_serializing_none;
 use std::path::Path;
 
+/// The file in which the image's initramfs counts the forced repairs of the data partition.
+pub(super) const FORCED_REPAIRS: &str = "data/forced-repairs";
+
 /// Values of a board's sensors and counters; absent: not known here. Names say the unit.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -67,6 +70,8 @@ pub struct Readings {
     pub data_free_bytes: Option<u64>,
     /// Faults that its file system found.
     pub data_errors: Option<u64>,
+    /// The boots that had to repair it by force, which may take files away and resets that count.
+    pub data_repairs: Option<u64>,
     /// Written to it in its life.
     pub data_lifetime_written_bytes: Option<u64>,
     /// Read from its disk since the start.
@@ -118,6 +123,7 @@ impl Readings {
             data_free_bytes: space.map(|space| space.free),
             ..Self::default()
         };
+        readings.data_repairs = files.number(FORCED_REPAIRS);
         power::read(files, &mut readings);
         if let Some(disk) = Disk::of(files, data) {
             disk.read(files, &mut readings);

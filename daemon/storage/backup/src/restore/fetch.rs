@@ -6,6 +6,7 @@ use crate::error::Error;
 use bytes::Bytes;
 use pariter::IteratorExt as _;
 use rustic_core::DataId;
+use std::path::Path;
 
 /// The batches that are read at a time. They outnumber the job's processors, as each batch also waits for the repository.
 const READERS: usize = 4;
@@ -22,6 +23,23 @@ pub(super) struct Batch {
     pub fetched: u64,
     /// The bytes that files of the board had.
     pub unchanged: u64,
+}
+
+impl Batch {
+    /// Asks `find` for each lost blob, with the path of its file.
+    pub fn fill_gaps(&mut self, find: impl Fn(&Path, DataId) -> Option<Bytes>) {
+        for (step, data) in self.steps.iter_mut().filter(|(_, data)| data.is_none()) {
+            if let Step::Part {
+                path,
+                blob: Some(blob),
+                ..
+            } = step
+            {
+                *data = find(path, blob.id());
+                self.fetched += data.as_ref().map_or(0, |data| data.len() as u64);
+            }
+        }
+    }
 }
 
 /// Passes the steps to `take` in their order.

@@ -43,15 +43,15 @@ pub(super) fn length(extents: &[Extent]) -> u64 {
 }
 
 impl Content {
-    /// The extents of a file, or `None` if the index lacks one of its blobs.
-    pub(super) fn extents(&self, file: &SavedFile) -> Option<Vec<Extent>> {
+    /// The extents of a file, or `None` if no place has one of its blobs. `top`: the snapshot's folder that its path begins in.
+    pub(super) fn extents(&self, top: &str, file: &SavedFile) -> Option<Vec<Extent>> {
         let (mut extents, empty_tree) = (Vec::with_capacity(file.blobs.len()), empty_tree::id());
         for &id in &file.blobs {
             let offset = length(&extents);
             let (length, stored) = match self.repository.get_index_entry(&id) {
                 Ok(entry) => (entry.data_length(), entry.location.length),
                 Err(_) if *id == empty_tree => (u32::try_from(EMPTY_TREE.len()).ok()?, 0),
-                Err(_) => return None,
+                Err(_) => (self.spare_length(Path::new(top), &file.path, id)?, 0),
             };
             extents.push(Extent {
                 id,

@@ -8,7 +8,7 @@ use super::manifest::RECORD_SIZE;
 use super::steps::Step;
 use super::walk::{Entry, SavedFile, Walk};
 use super::writer::{HOLE, MAX_LOST};
-use super::{Content, StagedRestore, fetch};
+use super::{Content, OpenSpare, StagedRestore, fetch};
 use crate::error::Error;
 use crate::problems::Problems;
 use crate::repository::Opened;
@@ -92,19 +92,20 @@ impl Opened {
     ///
     /// # Errors
     /// If a snapshot is missing, or the repository can't be read.
-    pub fn measure(self, restores: &[StagedRestore]) -> Result<Measured, Error> {
-        self.measure_on(restores, Disk::of)
+    pub fn measure(self, restores: &[StagedRestore], other: Option<OpenSpare>) -> Result<Measured, Error> {
+        self.measure_on(restores, other, Disk::of)
     }
 
     pub(crate) fn measure_on(
         self,
         restores: &[StagedRestore],
+        other: Option<OpenSpare>,
         disk_of: impl Fn(&StagedRestore) -> Option<Disk>,
     ) -> Result<Measured, Error> {
         let Some(first) = restores.first() else {
             return Ok(Measured::default());
         };
-        let mut content = self.content(&first.snapshot)?;
+        let mut content = self.content_with(&first.snapshot, other)?;
         let (mut measured, mut disks) = (Measured::default(), BTreeMap::new());
         for (position, restore) in restores.iter().enumerate() {
             let unknown = || Error::Failed(format!("the free space for {} is unknown", restore.path));
@@ -190,7 +191,7 @@ impl Tally<'_> {
     }
 
     fn add_file(&mut self, file: &SavedFile) -> Result<(), Error> {
-        let Some(extents) = self.content.extents(file) else {
+        let Some(extents) = self.content.extents(&self.restore.path, file) else {
             self.lost.note(file.path.display().to_string());
             return Ok(());
         };

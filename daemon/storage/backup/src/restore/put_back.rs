@@ -29,6 +29,7 @@ impl Content {
         }
         counter.set_length(total);
         let mut steps = Steps::new(Walk::of_nodes(self, vec![node], None), None);
-        Ok(self.write(&mut steps, folder, alone, &counter)?.restored)
+        let top = Path::new(path).parent().unwrap_or(Path::new("/"));
+        Ok(self.write(&mut steps, (top, folder), alone, &counter)?.restored)
     }
 }

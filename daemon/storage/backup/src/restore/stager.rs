@@ -137,6 +137,7 @@ impl<'a> Stager<'a> {
         self.staged.fetched += written.fetched;
         self.staged.unchanged += written.unchanged;
         self.staged.restored.lost.extend(written.restored.lost);
+        self.staged.restored.rescued.extend(written.restored.rescued);
         self.staged.restored.problems.extend(written.restored.problems);
         self.manifest.finish(self.restore, &self.staged)?;
         Ok(self.staged)
@@ -183,7 +184,7 @@ impl<'a> Stager<'a> {
     }
 
     fn file(&mut self, file: SavedFile) -> io::Result<Todo> {
-        let Some(extents) = self.content.extents(&file) else {
+        let Some(extents) = self.content.extents(&self.restore.path, &file) else {
             self.clear(&file.path)?;
             let name = file.path.display().to_string();
             return Ok(Todo::Step(Step::Lost {

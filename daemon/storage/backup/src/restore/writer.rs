@@ -108,6 +108,7 @@ impl<'a> Writer<'a> {
             .finish()
             .map_err(|error| writing(self.room.folder, &error))?;
         Ok(Restored {
+            rescued: Vec::new(),
             problems: self.problems.lines(),
             lost: self.lost.lines(),
         })

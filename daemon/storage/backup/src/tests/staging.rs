@@ -93,7 +93,10 @@ impl Case {
             free,
             reserve: 0,
         };
-        self.board.open().measure_on(restores, |_| Some(disk)).unwrap()
+        self.board
+            .open()
+            .measure_on(restores, None, |_| Some(disk))
+            .unwrap()
     }
 
     /// Deletes the live files as a swap does, and compares the staged ones with the saved ones.
@@ -293,7 +296,7 @@ fn only_files_that_differ_need_room() {
     let both = [case.restore.clone(), case.restore.clone()];
     assert_eq!(case.shortage(2 * PHOTO), None);
     assert_eq!(case.measure(&both, 2 * PHOTO).shortages[0].restores, [0, 1]);
-    assert_eq!(case.board.open().measure(&both).unwrap().shortages, []);
+    assert_eq!(case.board.open().measure(&both, None).unwrap().shortages, []);
     assert!(!case.restore.folder.exists() && !case.restore.reuse.scratch.exists());
     case.stage();
     assert_eq!(case.shortage(PHOTO / 2), None);
@@ -321,7 +324,7 @@ fn a_measurement_names_lost_files_and_a_missing_snapshot() {
     let missing = case
         .board
         .open()
-        .measure(std::slice::from_ref(&case.restore))
+        .measure(std::slice::from_ref(&case.restore), None)
         .unwrap_err();
     assert!(
         missing.to_string().starts_with("there is no snapshot"),

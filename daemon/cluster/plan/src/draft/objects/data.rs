@@ -1,9 +1,9 @@
-//! Local volumes and operations in a draft.
+//! Local volumes, records of marks and operations in a draft.
 
 use super::Draft;
 use crate::draft::writers::Planner;
 use management::Operation;
-use model::{LocalVolume, OperationId};
+use model::{LocalVolume, MarkRecord, OperationId};
 use state::{Format, Kind as _, Transaction};
 use std::sync::Arc;
 
@@ -36,6 +36,33 @@ impl Draft<'_> {
             Some(new) => self.cache.local_volumes.insert(name.to_owned(), Arc::new(new)),
             None => self.cache.local_volumes.remove(name),
         };
+        self.note_volumes_edit();
+    }
+
+    /// All records of marks.
+    pub fn mark_records(&self) -> impl Iterator<Item = &Arc<MarkRecord>> {
+        self.cache.mark_records.values()
+    }
+
+    /// The record of a volume's or a folder's marks.
+    pub fn mark_record(&self, name: &str) -> Option<&Arc<MarkRecord>> {
+        self.cache.mark_records.get(name)
+    }
+
+    /// Creates or changes a record. A record without boards is removed.
+    pub fn set_mark_record(&mut self, record: MarkRecord) {
+        debug_assert_eq!(self.planner, Planner::Volumes);
+        let records = &mut self.cache.mark_records;
+        let old = records.get(&record.name).map(|old| &**old);
+        if old == Some(&record).filter(|record| !record.boards.is_empty()) {
+            return;
+        }
+
+        if record.boards.is_empty() {
+            records.remove(&record.name);
+        } else {
+            records.insert(record.name.clone(), Arc::new(record));
+        }
         self.note_volumes_edit();
     }
 
@@ -97,6 +124,11 @@ impl Draft<'_> {
     }
 
     pub(super) fn finish_data(&self, changes: &mut Transaction) {
+        changes.add_difference::<MarkRecord>(
+            MarkRecord::table(self.view),
+            &self.cache.mark_records,
+            self.now,
+        );
         if self.stores_local_volumes() {
             let (volumes, operations) = (&self.cache.local_volumes, &self.cache.operations);
             changes.add_difference::<LocalVolume>(LocalVolume::table(self.view), volumes, self.now);

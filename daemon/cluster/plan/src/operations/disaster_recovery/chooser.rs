@@ -124,7 +124,11 @@ impl<'a> Chooser<'a> {
                 .any(|one| one.volume() == Some(name));
         if (volume.is_folder() || copy.contents == Contents::Device) && (has_survived || !is_saved) {
             let is_in_use = copy.users.iter().any(|user| self.app_of(user).is_some());
-            if is_in_use && !has_survived {
+            let is_part = self
+                .included
+                .iter()
+                .any(|outer| outer != name && model::data_contains(outer, name));
+            if is_in_use && !has_survived && !is_part {
                 recovery.missing.push(format!("{} of {board}, as backups don't have it: docker service ps shows how its services continue", volume.title()));
             }
             return;

@@ -82,6 +82,9 @@ pub fn prepare_recovery(
             None => changes.create(volume),
         };
     }
+    for record in saved.mark_records() {
+        changes.remove((**record).clone());
+    }
     move_objects(saved, input, &old_manager, services, &mut changes);
     for name in &recovery.apps {
         let mut app: App = draft.app(name);

@@ -8,13 +8,33 @@ use crate::operations::{Failure, backups, unfinished_restores};
 use management::{FailureKind, Operation};
 use model::{AppSnapshot, BackupPlace, first_names};
 
-/// Raises the place's condition for damage. Only a check of all data ends that condition, as the nightly check
-/// reads a share, which rarely has the damaged file.
+/// Tells the owner that a place has lost files of these volumes.
 pub(in crate::operations) fn report(draft: &mut Draft<'_>, place: BackupPlace, volumes: &[String]) {
     let damage = format!(
         "a restore has missed files in the backup of {}",
         first_names(volumes)
     );
+    raise(draft, place, damage);
+}
+
+/// The same for volumes that are whole, as the other place had their files.
+pub(in crate::operations) fn report_rescued(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    volumes: &[String],
+) {
+    if !volumes.is_empty() {
+        let damage = format!(
+            "a restore needed the other place for files in the backup of {}",
+            first_names(volumes)
+        );
+        raise(draft, operation.spec.backup_place(), damage);
+    }
+}
+
+/// Raises the place's condition for damage. Only a check of all data ends that condition, as the nightly check
+/// reads a share, which rarely has the damaged file.
+fn raise(draft: &mut Draft<'_>, place: BackupPlace, damage: String) {
     draft.edit_place_status(place, |status| {
         status.damage = Some(damage);
         status.is_unrepaired = true;

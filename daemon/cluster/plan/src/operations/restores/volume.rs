@@ -93,9 +93,14 @@ pub(in crate::operations) fn next(
         }
         let from = replaced.map(|copy| copy.node);
         let (board, now) = (draft.node_name(&spec.node), draft.now);
-        draft.edit_local_volume(&spec.volume, |_, volume| {
-            volume.restore(from.as_ref(), (&spec.node, &board), now)
-        });
+        for name in [spec.volume.clone()]
+            .into_iter()
+            .chain(parts_of(draft, &spec.volume, from.as_ref()))
+        {
+            draft.edit_local_volume(&name, |_, volume| {
+                volume.restore(from.as_ref(), (&spec.node, &board), now)
+            });
+        }
     }
     // The older held snapshots may have the files that this one has lost.
     if !is_damaged && spec.undoes.is_none() {
@@ -176,4 +181,14 @@ fn settle(operation: &Operation) -> Vec<Step> {
         })) => vec![Step::on(&restore.node, Action::Settle { committed: true })],
         _ => Vec::new(),
     }
+}
+
+/// The folders within a folder that programs have mounted on a board. A restore of the folder brings those too.
+fn parts_of(draft: &Draft<'_>, folder: &str, node: Option<&model::NodeId>) -> Vec<String> {
+    let parts = draft.local_volumes().filter(|part| {
+        part.name != folder
+            && model::data_contains(folder, &part.name)
+            && node.is_some_and(|node| part.copy_on(node).is_some())
+    });
+    parts.map(|part| part.name.clone()).collect()
 }

@@ -2,6 +2,7 @@
 
 use super::{Home, Snapshot, VOLUMES};
 use crate::simulated::disks;
+use crate::simulated::recorded_marks;
 use management::*;
 use model::*;
 use rand::RngExt as _;
@@ -246,6 +247,7 @@ impl Home {
         }
         let mark = self.simulated.disks.marks.entry(place);
         mark.and_modify(|mark| mark.generation += 1);
+        recorded_marks::advance(&mut self.simulated, node, name);
 
         let (view, disks) = (&self.simulated.view, &self.simulated.disks);
         let is_open = view
@@ -286,6 +288,8 @@ impl Home {
 
     fn note_restored(&mut self, restore: &Restore) {
         let (snapshot, name) = (self.snapshot_of(restore), &restore.volume);
+        recorded_marks::advance(&mut self.simulated, &restore.node, name);
+
         match snapshot.is_migrated {
             true => self.migrated.insert(name.clone()),
             false => self.migrated.remove(name),

@@ -35,7 +35,7 @@ impl Board {
     fn report(&self) {
         let entries = self.volumes.inventory().volumes.into_iter();
         let marks = entries.filter_map(|(name, entry)| Some((name, entry.mark?)));
-        self.volumes.expect(marks.collect());
+        self.volumes.set_expected_marks(marks.collect());
         self.volumes.check_marks();
     }
 
@@ -193,4 +193,148 @@ fn repeated_inventories_write_nothing() {
     let before = inodes();
     board.report();
     assert_eq!(inodes(), before);
+}
+
+/// Folders need root, as only root may set attributes of the namespace `trusted`.
+mod other_kinds {
+    use super::*;
+    use exec::{VolumeMount, VolumeMounts};
+    use model::{ContainerSpec, Mount, OperationId};
+
+    fn mounting(path: &Path) -> ContainerSpec {
+        let mount = Mount {
+            source: Some(path.display().to_string()),
+            ..Mount::default()
+        };
+        ContainerSpec {
+            mounts: Some(vec![mount]),
+            ..ContainerSpec::default()
+        }
+    }
+
+    /// The leader takes the marks for its records.
+    fn record(volumes: &Volumes) -> ExpectedMarks {
+        let marks = volumes.inventory().marks.into_iter();
+        let marks: ExpectedMarks = marks.filter_map(|(name, mark)| Some((name, mark?))).collect();
+        volumes.set_expected_marks(marks.clone());
+        volumes.check_marks();
+        marks
+    }
+
+    fn mismatch(volumes: &Volumes, name: &str) -> Option<Mismatch> {
+        volumes.shared.held.borrow().unexpected.get(name).copied()
+    }
+
+    #[tokio::test]
+    #[ignore = "needs root"]
+    async fn a_folder_that_is_missing_replaced_or_older_is_held_until_its_restore() {
+        let (board, disk) = (Board::new(), tempfile::tempdir().unwrap());
+        let (volumes, photos, away) = (
+            &board.volumes,
+            disk.path().join("photos"),
+            disk.path().join("away"),
+        );
+        let name = photos.display().to_string();
+        let check = async |path: &Path| volumes.check_folders(&mounting(path)).await.is_ok();
+
+        std::fs::create_dir(&photos).unwrap();
+        volumes.begin_checks(vec![name.clone()]).await;
+        let first = record(volumes).remove(&name).unwrap();
+        volumes.advance_mark(&name);
+        record(volumes);
+        assert!(check(&photos).await, "an empty folder is a folder");
+
+        std::fs::rename(&photos, &away).unwrap();
+        assert!(!check(&photos.join("2026")).await && check(disk.path()).await);
+        std::fs::create_dir(&photos).unwrap();
+        assert!(!check(&photos).await);
+        assert_eq!(mismatch(volumes, &name), Some(Mismatch::Absent));
+
+        std::fs::write(photos.join("other.jpg"), "").unwrap();
+        volumes.advance_mark(&name);
+        assert_eq!(mismatch(volumes, &name), Some(Mismatch::Other));
+        assert!(volumes.open_folder(&name, &Default::default()).is_err());
+
+        std::fs::remove_dir_all(&photos).unwrap();
+        std::fs::rename(&away, &photos).unwrap();
+        assert!(check(&photos).await);
+
+        attribute::write(&photos, &first).unwrap();
+        assert!(!check(&photos).await);
+        assert_eq!(mismatch(volumes, &name), Some(Mismatch::Older));
+
+        let id = OperationId::from("a".repeat(25));
+        let area = volumes.staging_area(Some(&id), &name, true).unwrap();
+        area.create().unwrap();
+        std::fs::create_dir(area.files().join("_data")).unwrap();
+        volumes
+            .hold_for_restore(&id, std::slice::from_ref(&name))
+            .unwrap();
+        volumes.seal_restore(&id, &[area], "").unwrap();
+        volumes.settle(&id, true).unwrap();
+        assert!(check(&photos).await);
+        assert_ne!(record(volumes)[&name].id, first.id);
+    }
+
+    #[tokio::test]
+    async fn an_anonymous_volume_is_checked_while_its_container_exists() {
+        let board = Board::new();
+        let (volumes, name) = (&board.volumes, crate::anonymous_id("c1", "/data"));
+        let acquire = async || {
+            volumes
+                .acquire("c1", vec![used(&name, true)], RootFs::default())
+                .await
+        };
+
+        acquire().await.unwrap();
+        assert!(record(volumes).is_empty());
+        volumes.begin_checks(vec![name.clone()]).await;
+        assert!(record(volumes).contains_key(&name));
+
+        std::fs::remove_dir_all(volumes.folder(&name)).unwrap();
+        assert!(acquire().await.is_err() && !volumes.folder(&name).exists());
+        assert_eq!(volumes.inventory().marks[&name], None);
+
+        volumes.release("c1", false).unwrap();
+        volumes.check_marks();
+        assert_eq!(mismatch(volumes, &name), None);
+    }
+
+    #[tokio::test]
+    #[ignore = "needs root"]
+    async fn a_replicated_volume_that_is_emptied_or_older_is_held_until_its_restore() {
+        let open = |id: &str| VolumeMounts {
+            ids: [("db".to_owned(), id.into())].into(),
+            ..VolumeMounts::from_iter([("db".to_owned(), VolumeMount::Mounted)])
+        };
+        let (state, (mounts, replicated)) = (tempfile::tempdir().unwrap(), watch::channel(open("first")));
+        let volumes = Volumes::open_beside(state.path(), Default::default(), replicated);
+        let board = Board { state, volumes };
+        let (volumes, data) = (&board.volumes, board.path("_data"));
+        let empty = || {
+            atomicfile::remove_folder(&data).unwrap();
+            std::fs::create_dir_all(&data).unwrap();
+        };
+
+        empty();
+        assert_eq!(board.refusal().await, None);
+        let first = record(volumes).remove("db").unwrap();
+        volumes.advance_mark("db");
+        record(volumes);
+
+        attribute::write(&data, &first).unwrap();
+        assert!(board.refusal().await.unwrap().contains("gone back"));
+        empty();
+        assert!(board.refusal().await.unwrap().contains("is gone"));
+        assert!(volumes.with_files().is_empty());
+
+        board.restore();
+        assert_eq!(board.refusal().await, None);
+        assert_eq!(record(volumes)["db"].generation, 2);
+
+        // The leader still expects the removed volume of that name.
+        empty();
+        mounts.send_replace(open("second"));
+        assert_eq!(board.refusal().await, None);
+    }
 }

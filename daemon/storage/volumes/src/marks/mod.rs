@@ -1,17 +1,24 @@
-//! The check at the mount: a volume whose mark differs from the mark that the cluster expects is held.
+//! The check at the mount: data whose mark differs from the mark that the cluster expects is held.
 //!
 //! ```text
 //!  STATE/volumes/NAME/mark.json   the data's ID and generation; neither backups nor moves carry this file
 //!  STATE/expected-marks.json      the leader's last word, so that the check needs no quorum
 //!  STATE/retired-marks/ID         an empty file for data that was removed or replaced on request
 //! ```
+//! Included [`folders`] and [`replicated`] volumes have their marks in an [`attribute`].
+//!
 //! A mark is durable before the board reports it, and an ID is retired before its data goes. So no power cut
 //! can raise an alarm. A retirement takes no block, as a full card must still be able to remove a volume.
 
-use super::{Volumes, anonymous_id, folder_names, sync};
-use model::{DataMark, ExpectedMarks, Mismatch};
+mod attribute;
+mod folders;
+mod replicated;
+mod starts;
+
+use super::{Volumes, folder_names, sync};
+use model::{DataMark, ExpectedMarks, MAX_INVENTORY, Mismatch, is_anonymous_name};
 use parking_lot::Mutex;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{ErrorKind, Result};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -24,7 +31,6 @@ const RETIRED_FOLDER: &str = "retired-marks";
 /// The retired IDs that stay although the leader does not expect them: a report that has them as current may
 /// still be under way.
 const MAX_RETIRED: usize = 256;
-const ID_LENGTH: usize = 16;
 
 /// What a board knows of marks, beside the marks themselves.
 pub(crate) struct Marks {
@@ -34,6 +40,10 @@ pub(crate) struct Marks {
     saved: Mutex<ExpectedMarks>,
     /// The oldest first.
     retired: Mutex<Vec<String>>,
+    /// The folders and anonymous volumes that have a mark which the leader does not expect yet.
+    announced: Mutex<BTreeSet<String>>,
+    /// The marks of open replicated volumes as they were last read, each with the ID that it should have.
+    of_replicated: Mutex<BTreeMap<String, (String, Option<DataMark>)>>,
     /// True once a leader has sent its expectations to this daemon.
     is_confirmed: watch::Sender<bool>,
     /// Notified when a volume is held or released.
@@ -57,6 +67,8 @@ impl Marks {
             saved: Mutex::new(expected.clone()),
             expected: Mutex::new(expected),
             retired: Mutex::new(retired),
+            announced: Mutex::default(),
+            of_replicated: Mutex::default(),
             is_confirmed: watch::Sender::new(false),
             changed: Notify::new(),
         }
@@ -66,8 +78,16 @@ impl Marks {
         self.retired.lock().iter().cloned().collect()
     }
 
+    fn expected(&self, name: &str) -> Option<DataMark> {
+        self.expected.lock().get(name).cloned()
+    }
+
+    fn is_retired(&self, id: &str) -> bool {
+        self.retired.lock().iter().any(|known| known == id)
+    }
+
     fn retire(&self, id: &str) {
-        if !is_id(id) || self.retired.lock().iter().any(|known| known == id) {
+        if !DataMark::is_id(id) || self.is_retired(id) {
             return;
         }
 
@@ -124,11 +144,6 @@ impl Marks {
     }
 }
 
-/// An ID becomes the name of a file.
-fn is_id(id: &str) -> bool {
-    id.len() == ID_LENGTH && id.bytes().all(|byte| byte.is_ascii_hexdigit())
-}
-
 /// The mark in a volume's folder. A damaged mark counts as none, and so does a mark without its files.
 fn read(folder: &Path) -> Result<DataMark> {
     let mark = match atomicfile::read_json::<DataMark>(&folder.join(MARK_FILE)) {
@@ -137,7 +152,7 @@ fn read(folder: &Path) -> Result<DataMark> {
     };
     let has_files = folder.join("_data").try_exists()?;
     Ok(mark
-        .filter(|mark| has_files && is_id(&mark.id))
+        .filter(|mark| has_files && DataMark::is_id(&mark.id))
         .unwrap_or_default())
 }
 
@@ -149,9 +164,20 @@ enum Finding {
     Unknown,
 }
 
+impl Finding {
+    /// The mark, or `None` for absent data; nothing while that is unknown.
+    fn known(self) -> Option<Option<DataMark>> {
+        match self {
+            Self::Absent => Some(None),
+            Self::Present(mark) => Some(Some(mark)),
+            Self::Unknown => None,
+        }
+    }
+}
+
 impl Volumes {
     /// Takes the marks that the leader expects. Does not block; [`Self::check_marks`] has to follow.
-    pub fn expect(&self, expected: ExpectedMarks) {
+    pub fn set_expected_marks(&self, expected: ExpectedMarks) {
         let marks = &self.shared.marks;
         *marks.expected.lock() = expected;
         marks.is_confirmed.send_replace(true);
@@ -177,6 +203,7 @@ impl Volumes {
 
     pub(crate) fn check_marks_locked(&self) {
         self.shared.marks.save_expected();
+        self.forget_removed_replicated();
 
         let mut names = self.unexpected();
         names.extend(self.shared.marks.expected.lock().keys().cloned());
@@ -191,12 +218,10 @@ impl Volumes {
             return;
         }
 
-        let expected = marks.expected.lock().get(name).cloned();
-        let mismatch = expected.and_then(|expected| match self.examine(name) {
-            Finding::Absent => expected.compare(None, &marks.retired()),
-            Finding::Present(found) if found == expected => None,
-            Finding::Present(found) => expected.compare(Some(&found), &marks.retired()),
-            Finding::Unknown => None,
+        let mismatch = self.expected_mark(name).and_then(|expected| {
+            let found = self.examine(name).known();
+            let found = found.filter(|found| found.as_ref() != Some(&expected))?;
+            expected.compare(found.as_ref(), &marks.retired())
         });
 
         let is_news = self.shared.held.send_if_modified(|held| match mismatch {
@@ -218,13 +243,32 @@ impl Volumes {
         self.shared.changed.notify_one();
     }
 
+    /// An expectation may still be about a removed replicated volume of the same name.
+    fn expected_mark(&self, name: &str) -> Option<DataMark> {
+        let expected = self.shared.marks.expected(name)?;
+        let own = self.first_replicated_mark(name);
+        own.is_none_or(|own| own.id == expected.id).then_some(expected)
+    }
+
     fn examine(&self, name: &str) -> Finding {
-        let is_held = self.shared.held.borrow().is_undecided(name);
-        if is_held
-            || model::check_volume_name(name).is_err()
-            || self.is_replicated(name)
-            || self.is_offline(name)
-        {
+        if self.shared.held.borrow().is_undecided(name) {
+            return Finding::Unknown;
+        }
+        if self.is_replicated(name) {
+            return self.examine_replicated(name);
+        }
+
+        match self.examine_local(name) {
+            // Only a volume without a mark can have a `device`.
+            Finding::Present(mark) if mark.is_set() => Finding::Present(mark),
+            finding => self
+                .path_of(name)
+                .map_or(finding, |path| self.examine_folder(&path)),
+        }
+    }
+
+    fn examine_local(&self, name: &str) -> Finding {
+        if model::check_volume_name(name).is_err() || self.is_offline(name) {
             return Finding::Unknown;
         }
 
@@ -243,23 +287,19 @@ impl Volumes {
         }
     }
 
-    /// The mark of a volume; none while that can't be known. With `may_mark`, a volume gets a new mark if it
-    /// has none, or if its removal was undone. The caller holds the lock.
+    /// The mark of a local volume; none while that can't be known. With `may_mark`, a volume gets a new mark if
+    /// it has none, or if its removal was undone. The caller holds the lock.
     pub(crate) fn mark_of(&self, name: &str, may_mark: bool) -> Option<DataMark> {
-        let Finding::Present(found) = self.examine(name) else {
+        if self.shared.held.borrow().is_undecided(name) || self.is_replicated(name) {
             return None;
-        };
-        let is_valid = found.is_set() && !self.shared.marks.retired.lock().contains(&found.id);
-        if is_valid || !may_mark {
+        }
+
+        let found = self.examine_local(name).known()??;
+        if self.is_valid(&found) || !may_mark {
             return Some(found);
         }
 
-        let folder = self.folder(name);
-        let seed = format!("{} {:?} {}", self.shared.disk, SystemTime::now(), found.id);
-        let new = DataMark {
-            id: anonymous_id(name, &seed).chars().take(ID_LENGTH).collect(),
-            generation: 0,
-        };
+        let (folder, new) = (self.folder(name), self.new_mark(name, &found));
         // A repair of the file system may have taken the folder of the files.
         let marked = std::fs::create_dir_all(folder.join("_data"))
             .and_then(|()| atomicfile::write_json(&folder.join(MARK_FILE), &new));
@@ -272,31 +312,85 @@ impl Volumes {
         }
     }
 
-    /// Begins the next generation of a volume's data, before a backup. Without that, a card that goes back to
-    /// a time before this backup is not detected.
+    fn is_valid(&self, mark: &DataMark) -> bool {
+        mark.is_set() && !self.shared.marks.is_retired(&mark.id)
+    }
+
+    fn new_mark(&self, name: &str, old: &DataMark) -> DataMark {
+        let (disk, now) = (&self.shared.disk, SystemTime::now());
+        DataMark::new(&format!("{name} {disk} {now:?} {}", old.id))
+    }
+
+    /// Begins the next generation of a volume's or a folder's data, before a backup. Without that, a card that
+    /// goes back to a time before this backup is not detected.
     pub fn advance_mark(&self, name: &str) {
+        let advanced = if self.is_replicated(name) {
+            self.advance_replicated(name)
+        } else {
+            self.advance_local(name)
+        };
+        match advanced {
+            Ok(()) => self.shared.changed.notify_one(),
+            Err(error) => tracing::warn!(volume = name, %error, "advancing the generation of data failed"),
+        }
+    }
+
+    fn advance_local(&self, name: &str) -> Result<()> {
         let _lock = self.shared.lock.lock();
         self.check_mark(name);
-        let mark = self.mark_of(name, false).filter(DataMark::is_set);
-        let Some(mut mark) = mark.filter(|_| self.check_not_held(name).is_ok()) else {
-            return;
-        };
-
-        mark.generation = mark.generation.saturating_add(1);
-        match atomicfile::write_json(&self.folder(name).join(MARK_FILE), &mark) {
-            Ok(()) => self.shared.changed.notify_one(),
-            Err(error) => {
-                tracing::warn!(volume = name, %error, "advancing the generation of a volume failed")
-            }
+        if self.check_not_held(name).is_err() {
+            return Ok(());
         }
+        if let Some(path) = self.path_of(name) {
+            return self.mark_folder(name, &path, true);
+        }
+
+        let is_anonymous = is_anonymous_name(name);
+        let Some(mark) = self.mark_of(name, is_anonymous).filter(DataMark::is_set) else {
+            return Ok(());
+        };
+        if is_anonymous {
+            self.announce_mark(name);
+        }
+        atomicfile::write_json(&self.folder(name).join(MARK_FILE), &mark.next())
+    }
+
+    /// Reports a mark until the leader expects it.
+    fn announce_mark(&self, name: &str) {
+        let mut announced = self.shared.marks.announced.lock();
+        if announced.len() < MAX_INVENTORY && announced.insert(name.to_owned()) {
+            self.shared.changed.notify_one();
+        }
+    }
+
+    /// The marks that the leader keeps in records. `is_listed`: true of a volume whose entry in the inventory
+    /// has its mark. The caller holds the lock.
+    pub(crate) fn recorded_marks(
+        &self,
+        is_listed: impl Fn(&str) -> bool,
+    ) -> BTreeMap<String, Option<DataMark>> {
+        let marks = &self.shared.marks;
+        let mut names: BTreeSet<String> = marks.expected.lock().keys().cloned().collect();
+        marks.announced.lock().retain(|name| !names.contains(name));
+        names.extend(marks.announced.lock().iter().cloned());
+        names.extend(marks.of_replicated.lock().keys().cloned());
+
+        let unlisted = names.into_iter().filter(|name| !is_listed(name));
+        let found: BTreeMap<String, Option<DataMark>> = unlisted
+            .filter_map(|name| self.examine(&name).known().map(|found| (name, found)))
+            .collect();
+        marks
+            .announced
+            .lock()
+            .retain(|name| found.get(name) != Some(&None));
+        found
     }
 
     /// Records that a volume's data is about to be removed or replaced on request.
     pub(crate) fn retire_mark(&self, name: &str) {
         let marks = &self.shared.marks;
         let found = (!self.is_offline(name)).then(|| read(&self.folder(name)).ok());
-        let expected = marks.expected.lock().get(name).cloned();
-        for mark in found.flatten().into_iter().chain(expected) {
+        for mark in found.flatten().into_iter().chain(marks.expected(name)) {
             marks.retire(&mark.id);
         }
     }
@@ -314,10 +408,9 @@ impl Volumes {
 
 /// Explains to the user why containers are waiting for a volume.
 pub(crate) fn reason(name: &str, mismatch: Mismatch) -> String {
-    let predicate = mismatch.predicate("this board");
-    format!("waiting for volume {name}, which {predicate}: \"bramble status\" shows the choices")
+    let (title, predicate) = (model::Notice::data(name), mismatch.predicate(name, "this board"));
+    format!("waiting for {title}, which {predicate}: \"bramble status\" shows the choices")
 }
 
 #[cfg(test)]
-#[path = "marks_tests.rs"]
 mod tests;
