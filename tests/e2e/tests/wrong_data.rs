@@ -27,7 +27,7 @@ fn has_rows(lab: &Lab, board: &Board, name: &str, rows: &str) -> Result<()> {
 
 fn create_service(lab: &Lab, manager: &Board, worker: &Board, name: &str) -> Result<()> {
     let create = format!(
-        "service create -d --name {name} --init --constraint node.hostname=={} --mount source={name},target=/d \
+        "service create -d --name {name} --stop-signal KILL --constraint node.hostname=={} --mount source={name},target=/d \
          busybox sh -c",
         worker.name()
     );
@@ -70,14 +70,8 @@ fn programs_wait_for_the_data_that_the_cluster_expects() -> Result<()> {
     command(manager, &format!("backup init {}", usb.display())).ok()?;
 
     create_service(lab, manager, worker, "wiki")?;
-    let run = format!(
-        "run -d --name notes --init --restart always -e constraint:node=={} -v notes:/d busybox sh -c",
-        worker.name()
-    );
-    insist(lab, manager, &words_with(&run, DATABASE))?;
-    for name in ["wiki", "notes"] {
-        inside(lab, worker, name, "echo january >/d/rows")?;
-    }
+    inside(lab, worker, "wiki", "echo january >/d/rows")?;
+    run_on(lab, worker, "notes", "-v notes:/d")?;
 
     lab.part("a repair takes volumes away", || repair(lab, manager, worker))?;
     lab.part("last month's card", || older_card(lab, manager, worker))?;
@@ -172,12 +166,12 @@ fn until_recorded(lab: &Lab, worker: &Board, is_wanted: impl Fn(&str) -> bool) -
     })
 }
 
-fn run_on(lab: &Lab, manager: &Board, worker: &Board, name: &str, options: &str) -> Result<()> {
+fn run_on(lab: &Lab, worker: &Board, name: &str, options: &str) -> Result<()> {
     let run = format!(
-        "run -d --name {name} --init --restart always -e constraint:node=={} {options} busybox sh -c",
+        "run -d --name {name} --stop-signal KILL --restart always -e constraint:node=={} {options} busybox sh -c",
         worker.name()
     );
-    insist(lab, manager, &words_with(&run, DATABASE))?;
+    insist(lab, worker, &words_with(&run, DATABASE))?;
     inside(lab, worker, name, "echo january >/d/rows").map(drop)
 }
 
@@ -203,7 +197,7 @@ fn missing_folder(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
     let (mail, away) = (home.join("mail"), home.join("away"));
     let name = &mail.display().to_string();
     let options = format!("-v {name}:/d --label bramble.backup.include=/d");
-    run_on(lab, manager, worker, "mail", &options)?;
+    run_on(lab, worker, "mail", &options)?;
     until_recorded(lab, worker, |recorded| recorded == name)?;
     command(manager, "backup").ok()?;
 
@@ -238,7 +232,7 @@ fn missing_folder(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
 }
 
 fn lost_anonymous_volume(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
-    run_on(lab, manager, worker, "notes", "-v /d")?;
+    run_on(lab, worker, "notes", "-v /d")?;
     let name = until_recorded(lab, worker, |name| !name.starts_with('/'))?;
     command(manager, "backup").ok()?;
 
@@ -265,7 +259,6 @@ fn damaged_backup(lab: &Lab, manager: &Board, worker: &Board, usb: &Path) -> Res
     let second = usb.with_file_name("second");
     command(manager, &format!("backup init --second {}", second.display())).ok()?;
     command(manager, "backup wiki").ok()?;
-    command(manager, "backup --second wiki").ok()?;
 
     let data = usb.join("data").display().to_string();
     lab::call("find", &[&data, "-type", "f", "-size", "+500k", "-delete"])?;

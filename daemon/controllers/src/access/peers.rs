@@ -20,6 +20,8 @@ use tonic::transport::Channel;
 
 /// A leader that takes longer to confirm that it leads has most likely lost its power or its network.
 const READY_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time for the pool to notice that a connection has failed.
+const REDIAL_DELAY: Duration = Duration::from_millis(100);
 /// The leader in messages.
 const LEADER: &str = "the leader";
 
@@ -89,7 +91,7 @@ impl ClusterAccess {
         let receiver = node.map_or(LEADER, |node| node.description.hostname.as_str());
         let direct = node.filter(|_| !self.is_worker());
         let channel = match direct {
-            Some(node) => self.channel(receiver, node.id.as_str()).await?,
+            Some(node) => Box::pin(self.probed_channel(receiver, node.id.as_str())).await?,
             None => match self.leader_channel().await {
                 Err(Unready::Untrusted(channel)) if for_members => channel,
                 channel => channel?,
@@ -125,6 +127,22 @@ impl ClusterAccess {
     /// True if this node is a worker whose requests the leader refuses.
     pub async fn is_untrusted(&self) -> bool {
         self.is_worker() && matches!(self.leader_channel().await, Err(Unready::Untrusted(_)))
+    }
+
+    /// A connection to a node that is not left over from before the node's restart. Such a connection looks open
+    /// until its next use, and a request that fails on it can't be repeated safely.
+    async fn probed_channel(&self, name: &str, node: &str) -> Result<Channel, Error> {
+        let channel = self.channel(name, node).await?;
+
+        // Any answer will do. Only an error of the transport has a source.
+        let mut door = DoorClient::new(channel.clone());
+        let probe = tokio::time::timeout(READY_TIMEOUT, door.ready(ReadyCall {})).await;
+        if !matches!(probe, Ok(Err(status)) if std::error::Error::source(&status).is_some()) {
+            return Ok(channel);
+        }
+
+        tokio::time::sleep(REDIAL_DELAY).await;
+        self.channel(name, node).await
     }
 
     /// The pooled connection to a node. `name` is for messages.

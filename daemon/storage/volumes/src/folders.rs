@@ -150,6 +150,7 @@ impl Volumes {
     pub fn open_folder(&self, name: &str, excluded: &Exclusions) -> Result<FolderView> {
         let view = FolderView(self.folder_view(name));
         view.close()?;
+        self.check_disk_of(name)?;
         self.check_marks();
         self.check_not_held(name).map_err(Error::other)?;
         let folder = self.locate_folder(name, false)?;
@@ -233,6 +234,20 @@ impl Volumes {
         }
     }
 
+    /// Refuses a folder while the disk of its last backup or restore is not mounted.
+    fn check_disk_of(&self, name: &str) -> Result<()> {
+        let (Some(path), Some(known)) = (self.path_of(name), self.saved_folder(name)) else {
+            return Ok(());
+        };
+
+        known.check_mounted().map_err(|error| {
+            Error::other(format!(
+                "{error}. If the folder has left that disk for good, delete {}",
+                self.record_of(&path).display()
+            ))
+        })
+    }
+
     /// Checks a folder, and records its place.
     fn locate_folder(&self, name: &str, is_restore: bool) -> Result<SavedFolder> {
         let given = self
@@ -243,12 +258,7 @@ impl Volumes {
             self.record_of(&given),
             self.saved_folder(name),
         );
-        if let Some(Err(error)) = known.as_ref().map(SavedFolder::check_mounted) {
-            return Err(Error::other(format!(
-                "{error}. If the folder has left that disk for good, delete {}",
-                record.display()
-            )));
-        }
+        self.check_disk_of(name)?;
         let mounts = Mounts::read()?;
         self.check_folder(&path, &mounts)?;
         let mount_point = path.ancestors().find(|part| !mounts.devices_at(part).is_empty());

@@ -14,9 +14,6 @@ use model::{Node, NodeState};
 use serde::Serialize;
 use std::time::Duration;
 
-/// The time for the pool to drop a connection that has just failed.
-const RETRY_DELAY: Duration = Duration::from_millis(100);
-
 /// Sends [`Call`]s.
 #[derive(Clone, Copy)]
 pub struct PeerClient<'a>(pub &'a dyn Member);
@@ -35,21 +32,6 @@ impl PeerClient<'_> {
                 self.call_leader(&mut call, here).await
             }
         }
-    }
-
-    /// Like [`Self::call`] to a node, but retries once: the pooled connection to a board that has just restarted
-    /// still looks open. For calls that do no harm if they arrive twice.
-    ///
-    /// # Errors
-    /// The receiver's error; 503 if it does not answer.
-    pub async fn call_with_retry<T>(self, node: &Node, call: Call<T>) -> Result<T, Error> {
-        match self.call_node(node, &call).await {
-            Err(Error::Unavailable(_)) => {}
-            reply => return reply,
-        }
-
-        tokio::time::sleep(RETRY_DELAY).await;
-        self.call_node(node, &call).await
     }
 
     /// Like [`Self::call`] to the leader, but runs `here` if this node leads or is elected in the meantime.

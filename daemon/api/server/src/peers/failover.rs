@@ -3,7 +3,7 @@
 //! Only the node that the client asked retries. A deposed leader says that it does not lead, and forwards nothing: after a long stall, a
 //! forwarded `docker service rm web` could remove a service that the client has created since.
 //!
-//! Requests to a particular node follow no failover, as no other node can take over.
+//! Requests to a particular node are not retried, as no other node can take over.
 
 use super::{Forwarded, IdempotencyKey, Member, PeerClient, Place, Target, Unanswered, calls};
 use crate::Error;

@@ -2,8 +2,8 @@
 //! asks the boards that have the files.
 
 use crate::Error;
-use crate::peers::calls;
 use crate::peers::proxy::forward_to_leader;
+use crate::peers::{Target, calls};
 use crate::routes::ensure_store;
 use crate::state::ApiState;
 use axum::extract::State;
@@ -70,7 +70,7 @@ async fn ask(state: &ApiState, node: &NodeId, question: &Question) -> Result<Vol
         Some(node) => {
             state
                 .peers()
-                .call_with_retry(&node, calls::outlook(volume, *action))
+                .call(Target::Node(&node), calls::outlook(volume, *action))
                 .await
         }
         None => state.backend.outlook(volume.clone(), *action).await,

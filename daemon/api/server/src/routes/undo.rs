@@ -4,8 +4,8 @@
 //! calls the boards.
 
 use crate::Error;
-use crate::peers::calls;
 use crate::peers::proxy::forward_to_leader;
+use crate::peers::{Target, calls};
 use crate::routes::{ensure_store, restores};
 use crate::state::ApiState;
 use axum::extract::State;
@@ -122,7 +122,7 @@ async fn order_all(state: &ApiState, parts: &[Part], undo: Option<OperationId>) 
             Some(node) => {
                 state
                     .peers()
-                    .call_with_retry(&node, calls::order_set_aside(&order))
+                    .call(Target::Node(&node), calls::order_set_aside(&order))
                     .await?
             }
             None => obey(state, order).await?,
