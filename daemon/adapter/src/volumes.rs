@@ -11,7 +11,10 @@ use server::backend::volumes::VolumeFilter;
 #[async_trait]
 impl server::backend::volumes::Volumes for Adapter {
     async fn list(&self) -> Result<Vec<Volume>, Error> {
-        self.backend.volumes.on_disk(|volumes| Ok(volumes.list())).await
+        self.backend
+            .volumes
+            .on_disk(|volumes| Ok(volumes.list_with_lost()))
+            .await
     }
 
     async fn usage(&self) -> Result<Vec<Volume>, Error> {

@@ -27,7 +27,8 @@ pub enum Need {
     Bytes(u64),
     /// The same for the undo of this action, whose own files stay.
     BytesForUndo(u64, OperationId),
-    /// Running programs need the disk's headroom.
+    /// Running programs need the disk's headroom. Undos go only once they need its reserve too: a restore may use
+    /// all but the reserve, and has promised an undo.
     Headroom,
 }
 
@@ -216,9 +217,12 @@ fn give_up_undos(volumes: &Volumes, disk: &Disk, need: &Need) -> std::io::Result
         Need::Bytes(_) | Need::Headroom => None,
     };
 
-    let is_in_vain =
-        !matches!(need, Need::Headroom) && volumes.set_aside_bytes(&disk.folder, spared) < disk.lack(need);
-    if is_in_vain {
+    let are_kept = match need {
+        Need::Headroom => disk.space.free >= disk.space.reserve(),
+        // Giving them up would be in vain.
+        _ => volumes.set_aside_bytes(&disk.folder, spared) < disk.lack(need),
+    };
+    if are_kept {
         return Ok(());
     }
     volumes.give_up_set_aside(&disk.folder, disk.wanted(need), spared)

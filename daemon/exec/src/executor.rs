@@ -90,6 +90,11 @@ pub trait Controller: Send + Sync + 'static {
         None
     }
 
+    /// True while the task waits for data that has failed the check at the mount. That wait is no normal part of a start.
+    fn lacks_data(&self) -> bool {
+        false
+    }
+
     /// The same in numbers, while an image is pulled.
     fn download(&self) -> Option<model::Download> {
         None

@@ -432,7 +432,11 @@ impl AppStatus {
                 Notice::volume(volume),
                 ", also for ",
                 Notice::first(others.iter().map(|app| Notice::app(app))),
-                ". To restore one folder, use bramble files put-back.",
+                if volume.starts_with('/') {
+                    "."
+                } else {
+                    ". To restore one folder, use bramble files put-back."
+                },
             ]
         });
 

@@ -86,5 +86,11 @@ fn included_folders_come_back_and_the_rest_is_named() -> Result<()> {
         }
         Ok(())
     })?;
+    lab.part("a disk that is lost for good", || {
+        let accept = format!("volume start-empty {top}/disk");
+        lab.wait_for("the question", TIMEOUT, || command(board, &accept).ok().map(Some))?;
+        lab.wait_for("a backup", TIMEOUT, || command(board, "backup").ok().map(Some))?;
+        Ok(())
+    })?;
     repository.check()
 }

@@ -1,14 +1,27 @@
 //! No program starts on a volume or folder that its board has lost, or that has gone back in time.
 
+use crate::compose_apps::Project;
 use crate::data_disks::{command, condition};
 use anyhow::{Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, insist, manager_and_worker, until, words_with};
+use bramble_e2e::{TIMEOUT, contains, docker, insist, manager_and_worker, until, words, words_with};
 use lab::{Board, Lab};
 use std::fs;
 use std::path::Path;
 
 /// As most programs do, this one makes a new database if it finds none.
 const DATABASE: &str = "[ -e /d/rows ] || echo empty >/d/rows; exec sleep 9999";
+
+const SHOP: &str = r#"
+name: shop
+services:
+  web:
+    image: busybox
+    stop_signal: SIGKILL
+    command: sleep 9999
+    volumes: ["rows:/d", "files:/files"]
+    deploy: {placement: {constraints: [node.hostname == BOARD]}}
+volumes: {rows: {}, files: {}}
+"#;
 
 /// Runs a shell line in the running container with this name.
 fn inside(lab: &Lab, board: &Board, name: &str, line: &str) -> Result<String> {
@@ -102,6 +115,13 @@ fn repair(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
     ensure!(!volumes.join("wiki").exists() && !volumes.join("notes").exists());
     ensure!(!command(manager, "status").stdout.contains("All is well"));
 
+    // No other board may create the volume anew.
+    let elsewhere = format!(
+        "run --rm -e constraint:node=={} -v notes:/d busybox true",
+        manager.name()
+    );
+    contains(&manager.docker(&words(&elsewhere)).fails()?, "lacks the data")?;
+
     for name in ["wiki", "notes"] {
         fs::rename(lost.join(name), volumes.join(name))?;
         has_rows(lab, worker, name, "january")?;
@@ -189,6 +209,7 @@ fn programs_wait_for_their_folders_and_anonymous_volumes() -> Result<()> {
     lab.part("an anonymous volume", || {
         lost_anonymous_volume(lab, manager, worker)
     })?;
+    lab.part("an app", || app_with_two_held_volumes(lab, manager, worker))?;
     lab.part("a damaged backup", || damaged_backup(lab, manager, worker, &usb))
 }
 
@@ -271,4 +292,32 @@ fn damaged_backup(lab: &Lab, manager: &Board, worker: &Board, usb: &Path) -> Res
     )?;
     ensure!(inside(lab, worker, "wiki", "md5sum /d/large")? == sum);
     until_warned(lab, manager, "a restore needed the other place")
+}
+
+fn app_with_two_held_volumes(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
+    let project = Project::new(lab, manager)?;
+    project.write("compose.yaml", &SHOP.replace("BOARD", worker.name()))?;
+    project.app("deploy --yes").ok()?;
+    inside(
+        lab,
+        worker,
+        "shop_web",
+        "echo january | tee /d/rows /files/invoice",
+    )?;
+    command(manager, "backup shop").ok()?;
+    until_expected(lab, worker, &["shop_rows", "shop_files"])?;
+
+    let volumes = worker.state_dir().join("volumes");
+    worker.power_off()?;
+    fs::write(volumes.join("shop_rows/mark.json"), "damaged")?;
+    fs::remove_dir_all(volumes.join("shop_files"))?;
+    worker.start()?;
+
+    until_warned(lab, manager, "bramble restore --app shop")?;
+    lab.wait_for("the list to show the hold", TIMEOUT, || {
+        contains(&command(manager, "volume ls").ok()?, "wrong data").map(Some)
+    })?;
+    command(manager, "restore --app shop --yes").ok()?;
+    ensure!(inside(lab, worker, "shop_web", "cat /d/rows /files/invoice")? == "january\njanuary");
+    condition(lab, manager, "wrong-data", false)
 }

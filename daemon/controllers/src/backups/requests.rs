@@ -149,12 +149,8 @@ pub(super) fn with_retention(request: BackupRequest, cluster: &ClusterView) -> B
             .map(|backup| backup.snapshot.clone()),
     );
 
-    let set_aside = controlapi::restores::set_aside(cluster);
-    protected.extend(
-        set_aside
-            .iter()
-            .filter_map(|(_, entry)| entry.snapshot().map(str::to_owned)),
-    );
+    let of_undos = controlapi::restores::undo::needed_snapshots(view, &cluster.reports);
+    protected.extend(of_undos.into_iter().map(str::to_owned));
 
     BackupRequest {
         days,

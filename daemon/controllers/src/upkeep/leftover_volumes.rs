@@ -32,7 +32,7 @@ async fn clean_up(backend: &Backend) -> Result<bool, Error> {
     let data = folder.clone();
     let found = backend
         .volumes
-        .on_disk(move |volumes| Ok((volumes.leftovers(), is_nearly_full(&data))));
+        .on_disk(move |volumes| Ok((volumes.leftovers(), is_nearly_full(&volumes, &data))));
     let (leftovers, is_full) = found.await?;
     if leftovers.is_empty() || !is_full && surplus(&leftovers).is_empty() {
         return Ok(!leftovers.is_empty());
@@ -57,7 +57,7 @@ fn remove(volumes: &Volumes, mut leftovers: Vec<Leftover>, references: &ServiceR
         }
     };
     surplus(&leftovers).into_iter().for_each(remove);
-    for leftover in leftovers.iter().take_while(|_| is_nearly_full(data)) {
+    for leftover in leftovers.iter().take_while(|_| is_nearly_full(volumes, data)) {
         tracing::info!(
             volume = leftover.name,
             "removing the volume of a removed task: the card is nearly full"
@@ -66,6 +66,10 @@ fn remove(volumes: &Volumes, mut leftovers: Vec<Leftover>, references: &ServiceR
     }
 }
 
-fn is_nearly_full(data: &Path) -> bool {
-    Space::of(data).is_some_and(|space| space.is_nearly_full())
+/// Files that are set aside count as free, as they go before any leftover.
+fn is_nearly_full(volumes: &Volumes, data: &Path) -> bool {
+    Space::of(data).is_some_and(|space| {
+        space.is_nearly_full()
+            && space.free.saturating_add(volumes.set_aside_bytes(data, None)) < space.headroom()
+    })
 }

@@ -61,6 +61,9 @@ pub struct VolumeStatus {
     /// True while that disk is missing.
     #[serde(skip_serializing_if = "is_false")]
     pub disk_missing: bool,
+    /// True while it is held, as it lacks the data that the cluster expects.
+    #[serde(skip_serializing_if = "is_false")]
+    pub wrong_data: bool,
     /// Boards that have another volume of this name.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub also_on: Vec<String>,

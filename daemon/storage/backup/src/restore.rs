@@ -208,7 +208,8 @@ impl Content {
         fetch::parts(self.blobs(), node.content.into_iter().flatten(), |_, part| {
             let part = part.ok_or_else(|| {
                 Error::Failed(format!(
-                    "the backup of {path} is damaged: run bramble backup check"
+                    "the backup of {path} is damaged: try another backup or the other place (--second), and run bramble \
+                     backup check"
                 ))
             })?;
             out.write_all(part)

@@ -240,12 +240,24 @@ impl Volumes {
             return Ok(());
         };
 
-        known.check_mounted().map_err(|error| {
-            Error::other(format!(
-                "{error}. If the folder has left that disk for good, delete {}",
-                self.record_of(&path).display()
-            ))
-        })
+        let Err(error) = known.check_mounted() else {
+            return Ok(());
+        };
+
+        // The owner has taken the folder to another disk, or has accepted the folder that is there now.
+        if self.has_expected_mark(name) {
+            return Ok(());
+        }
+
+        self.check_marks();
+        let advice = if self.unexpected().contains(name) {
+            "accept the folder that is there now (bramble status shows how), and try again".to_owned()
+        } else {
+            format!("delete {}", self.record_of(&path).display())
+        };
+        Err(Error::other(format!(
+            "{error}, or another disk in its place. To do without a disk there, {advice}"
+        )))
     }
 
     /// Checks a folder, and records its place.

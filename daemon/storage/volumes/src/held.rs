@@ -135,10 +135,10 @@ impl Volumes {
     }
 
     async fn wait_while(&self, names: Vec<String>, is_held: fn(&HeldNames, &str) -> bool) {
-        let are_free = |held: &HeldNames| !names.iter().any(|name| is_held(held, name));
         let mut held = self.shared.held.subscribe();
         loop {
-            self.recheck(&names).await;
+            let reached = self.recheck(&names).await;
+            let are_free = |held: &HeldNames| !names.iter().chain(&reached).any(|name| is_held(held, name));
 
             // It can't close: the sender is ours.
             let freed = tokio::time::timeout(RECHECK_INTERVAL, held.wait_for(are_free));
@@ -158,10 +158,21 @@ impl Volumes {
     }
 }
 
-/// The volumes and paths that a container mounts by name.
+/// The volumes and paths that a container's spec names, with the `device` of a volume that is yet to be created.
 pub(crate) fn sources(container: &ContainerSpec) -> Vec<String> {
     let mounts = container.mounts.iter().flatten();
-    mounts.filter_map(|mount| mount.source.clone()).collect()
+    let sources = mounts.flat_map(|mount| {
+        let driver = mount
+            .volume_options
+            .iter()
+            .flat_map(|options| &options.driver_config);
+        let devices = driver.filter_map(|driver| driver.options.as_ref()?.get("device"));
+        mount
+            .source
+            .iter()
+            .chain(devices.filter(|device| device.starts_with('/')))
+    });
+    sources.cloned().collect()
 }
 
 /// The names of local volumes, for a board that has lost the list of its replicated ones.

@@ -253,18 +253,40 @@ impl Volumes {
         for volume in &mut all {
             // A server's files are not looked at.
             let here = volume.options.is_none();
+            let wrong_data = self.shared.held.borrow().unexpected.contains_key(&volume.name);
             volume.status = Some(VolumeStatus {
-                empty: here && is_empty(&self.data(&volume.name)),
+                empty: here && !wrong_data && is_empty(&self.data(&volume.name)),
                 in_use: used.as_ref().is_none_or(|used| used.contains(&volume.name)),
                 disk: self.disk_of(&volume.name),
                 disk_missing: self.is_offline(&volume.name),
+                wrong_data,
                 ..VolumeStatus::default()
             });
         }
         all
     }
 
-    /// The same, without a look at all containers.
+    /// The same, with the volumes that are held because they are gone. Otherwise a container would get a new,
+    /// empty volume of that name on another board.
+    pub fn list_with_lost(&self) -> Vec<Volume> {
+        let mut all = self.list();
+        let mut lost = self.unexpected();
+        lost.retain(|name| {
+            !name.starts_with('/') && !self.is_replicated(name) && all.iter().all(|one| one.name != *name)
+        });
+
+        all.extend(lost.iter().map(|name| Volume {
+            status: Some(VolumeStatus {
+                wrong_data: true,
+                ..VolumeStatus::default()
+            }),
+            ..self.describe(name)
+        }));
+        all.sort_by(|a, b| a.name.cmp(&b.name));
+        all
+    }
+
+    /// Lists them without a look at all containers.
     fn without_status(&self) -> Vec<Volume> {
         let names = folder_names(&self.shared.volumes);
         let mut all: Vec<Volume> = names.filter_map(|name| self.find(&name)).collect();
@@ -292,8 +314,12 @@ impl Volumes {
         if !self.is_offline(name) && !std::fs::symlink_metadata(self.folder(name)).ok()?.is_dir() {
             return None;
         }
+        Some(self.describe(name))
+    }
+
+    fn describe(&self, name: &str) -> Volume {
         let metadata = self.known_metadata(name);
-        Some(Volume {
+        Volume {
             created_at: metadata.created_at,
             driver: "local".to_owned(),
             labels: metadata.labels,
@@ -303,7 +329,7 @@ impl Volumes {
             scope: "local".to_owned(),
             status: None,
             usage_data: None,
-        })
+        }
     }
 
     /// Lists all of them with their sizes and how many containers use them. It takes as long as there are files.

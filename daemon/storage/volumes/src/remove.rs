@@ -28,12 +28,12 @@ impl Volumes {
 
     fn remove_as(&self, name: &str, force: bool, entry: Option<SetAside>) -> Result<(), VolumeError> {
         let lock = self.shared.lock.lock();
+        self.check_mark(name);
         match self.find(name) {
             None if force => return Ok(()),
-            None => return Err(VolumeError::NotFound(name.to_owned())),
-            Some(_) => {}
+            None if !self.unexpected().contains(name) => return Err(VolumeError::NotFound(name.to_owned())),
+            _ => {}
         }
-        self.check_mark(name);
         if let Some(mismatch) = self.shared.held.borrow().unexpected.get(name) {
             return Err(VolumeError::Failed(format!(
                 "remove {name}: the volume {}. Restore it or accept it first: \"bramble status\" shows the choices",

@@ -38,7 +38,10 @@ pub(crate) fn home<'a>(
     let is_current = |one: &&ClusterVolume| one.standing != Standing::Superseded || !one.away;
     let named = names.iter().filter_map(chosen).filter(is_current);
     let (replicated, found): (Vec<_>, Vec<_>) = named.partition(|one| one.replicated.is_some());
-    if let Some(error) = found.iter().find_map(|one| without_disk(one)) {
+    if let Some(error) = found
+        .iter()
+        .find_map(|one| without_disk(one).or_else(|| wrong_data(one)))
+    {
         return Err(error);
     }
     let opens = |node: &Node| replicated.iter().all(|one| one.opens_on(node));
@@ -105,6 +108,16 @@ fn without_disk(one: &ClusterVolume) -> Option<Error> {
         "volume {} is on {}, which is missing: plug the disk into any board, or see bramble disk ls",
         one.volume.name,
         status.disk.as_ref()?
+    )))
+}
+
+/// The error for a volume that has failed the check at the mount.
+fn wrong_data(one: &ClusterVolume) -> Option<Error> {
+    one.volume.status.as_ref().filter(|status| status.wrong_data)?;
+    Some(Error::Conflict(format!(
+        "volume {} on {} lacks the data that the cluster expects, so no program may use it: \"bramble status\" shows the choices",
+        one.volume.name,
+        one.board()
     )))
 }
 

@@ -137,6 +137,11 @@ impl ClusterVolume {
                     .status
                     .as_ref()
                     .is_some_and(|status| status.disk_missing),
+                wrong_data: self
+                    .volume
+                    .status
+                    .as_ref()
+                    .is_some_and(|status| status.wrong_data),
                 ..VolumeStatus::default()
             }),
         };

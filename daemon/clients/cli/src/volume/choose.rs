@@ -49,7 +49,7 @@ pub(super) async fn start_empty(
 ) -> anyhow::Result<()> {
     api_client.call(api::start_empty(name)).await?;
     println!(
-        "{name}: its services start without its data. If the board returns, the data is kept; to use it \
+        "{name}: its services start without its data. If its board or disk returns, the data is kept; to use it \
          again: bramble volume use {name} BOARD"
     );
     Ok(())

@@ -49,6 +49,7 @@ fn state(status: &VolumeStatus) -> &'static str {
     let facts = [
         (status.away, "board offline"),
         (status.disk_missing, "disk missing"),
+        (status.wrong_data, "wrong data"),
         (status.full, "full"),
         (status.missing_copy.is_some(), "copy missing"),
         (

@@ -103,6 +103,7 @@ impl Listed {
         let status = &self.status;
         match status.copies.iter().filter(|copy| copy.is_in_step()).count() {
             _ if status.away || status.disk_missing => (Level::Bad, "offline"),
+            _ if status.wrong_data => (Level::Bad, "wrong data"),
             _ if !self.is_replicated() => (Level::Quiet, "on one board"),
             _ if status.full => (Level::Warm, "full"),
             0 | 1 => (Level::Warm, "one copy is missing"),

@@ -2,7 +2,12 @@
 
 use crate::ClusterView;
 use crate::wrong_data::last_backups;
+use management::App;
 use model::{Condition, ConditionKind, Mismatch, NodeId, RemedyAction, Subject};
+use spec::BackupChoice;
+use state::View;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// A volume or folder that a board holds.
 pub(super) struct HeldData<'a> {
@@ -19,10 +24,7 @@ impl HeldData<'_> {
     pub fn condition(&self, cluster: &ClusterView) -> Condition {
         let (name, is_absent) = (self.name, self.mismatch == Mismatch::Absent);
         let predicate = self.mismatch.predicate(name, &cluster.board_name(self.node));
-        let app = cluster.view.apps().find(|app| {
-            let mut anonymous = app.anonymous_backups.iter();
-            anonymous.any(|one| one.name == name)
-        });
+        let app = only_app(&cluster.view, name).filter(|_| !self.has_other_card);
 
         let mut choices = Vec::new();
         if name.starts_with('/') && self.mismatch != Mismatch::Older {
@@ -31,7 +33,7 @@ impl HeldData<'_> {
             choices.push("a repair of the file system may have moved its folder to lost+found".to_owned());
         }
         if !last_backups(&cluster.view, name).is_empty() {
-            choices.push(Mismatch::restoration(name, app.map(|app| app.name.as_str())));
+            choices.push(Mismatch::restoration(name, app));
         }
         choices.push(self.mismatch.acceptance(name, self.board));
 
@@ -41,6 +43,21 @@ impl HeldData<'_> {
             .advise(choices.join("; "))
             .offer(RemedyAction::AcceptData, node)
     }
+}
+
+/// The app whose other data has to go back with this data. Of shared data, no app is the only one.
+fn only_app<'v>(view: &'v View, name: &str) -> Option<&'v str> {
+    let has_saved = |app: &&Arc<App>| app.anonymous_backups.iter().any(|one| one.name == name);
+    if let Some(app) = view.apps().find(has_saved) {
+        return Some(&app.name);
+    }
+
+    let users = view.services().filter(|service| {
+        let template = &service.spec.task_template;
+        template.mounts_volume(name) || BackupChoice::checked(template).included.contains(name)
+    });
+    let stacks: BTreeSet<Option<&str>> = users.map(|service| service.spec.stack()).collect();
+    stacks.first().copied().flatten().filter(|_| stacks.len() == 1)
 }
 
 /// The included folders, anonymous volumes and replicated volumes that are held.

@@ -58,10 +58,11 @@ impl LocalData {
         format!("{noun} {}", self.name)
     }
 
-    /// The copy, if it had files that no board can reach now.
+    /// The copy, if it had files that no board can reach now. A volume that has failed the check at the mount is
+    /// not lost while its board is there: a restore replaces it in place.
     pub(crate) fn lost_copy(&self, draft: &Draft<'_>) -> Option<&LocalCopy> {
         let copy = self.copy.as_ref().filter(|copy| copy.has_data());
-        copy.filter(|copy| copy.is_unavailable() || is_gone(draft, &copy.node))
+        copy.filter(|copy| copy.is_unavailable() && copy.mismatch.is_none() || is_gone(draft, &copy.node))
     }
 }
 

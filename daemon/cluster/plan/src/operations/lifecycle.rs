@@ -12,6 +12,7 @@ use super::{
     moves, present, replicated_moves,
 };
 use crate::draft::Draft;
+use crate::local_volumes::{self, Anchor, Binding};
 use jiff::SignedDuration;
 use management::{FailureKind, Operation, OperationSpec, OperationState, OperationStatus, Step, StepEvent};
 use model::{Task, TaskState};
@@ -234,9 +235,14 @@ fn finish(draft: &mut Draft<'_>, operation: &mut Operation) {
         .filter(|_| !is_of_recovery && !swap::is_unfinished(operation))
         .cloned();
     if let Some(task) = starting {
-        if let Some(deadline) = draft.deadline(operation.phase_start(), START_TIMEOUT) {
+        let is_held = waits_for_other_data(draft, operation, &task);
+        if let Some(deadline) = draft
+            .deadline(operation.phase_start(), START_TIMEOUT)
+            .filter(|_| !is_held)
+        {
             return draft.wake(deadline);
         }
+
         let name = &task.origin.service_name;
         add_note(
             &mut operation.status,
@@ -247,4 +253,15 @@ fn finish(draft: &mut Draft<'_>, operation: &mut Operation) {
         true => OperationState::Incomplete,
         false => OperationState::Done,
     };
+}
+
+/// True if a task waits for the owner's decision about another volume, or for a move that has to follow this
+/// operation. An operation's own volume counts as unavailable until its board has reported the new files.
+fn waits_for_other_data(draft: &Draft<'_>, operation: &Operation, task: &Task) -> bool {
+    let binding = Binding::of(draft, task);
+    let is_arriving = |anchor: &Anchor| anchor.is_unavailable && operation.locks(&anchor.volume.name);
+
+    task.status.state < TaskState::Assigned
+        && !binding.required.iter().any(is_arriving)
+        && local_volumes::wait(draft, task, &binding).is_some()
 }

@@ -1,9 +1,14 @@
 //! Looks for a backup at every place that can be reached.
 
 use super::{Chooser, Inquiry, Unplanned, to_the_second};
+use crate::draft::time::after;
+use jiff::SignedDuration;
 use management::{BackupListing, RestoreNotice, RestoreNoticeKind};
 use model::errdefs::Error;
 use model::{BackupPlace, Timestamp};
+
+/// One run saves to the first place, and then to the second.
+const SAME_RUN: SignedDuration = SignedDuration::from_mins(15);
 
 /// A backup, and the place that has it.
 pub(super) struct Found<T> {
@@ -71,7 +76,7 @@ pub(super) fn look<T>(
 /// The notice if the second place's last backup is newer than the first place's. The times come from the
 /// store, so a second place that is away delays no restore.
 pub(super) fn newer_notice(first: Option<Timestamp>, second: Option<Timestamp>) -> Option<RestoreNotice> {
-    if second <= first {
+    if second <= first.map(|first| after(first, SAME_RUN)) {
         return None;
     }
 
@@ -89,7 +94,7 @@ mod tests {
     #[test]
     fn the_second_place_is_named_only_if_its_backup_is_newer() {
         let at = |second| Timestamp::from_second(second).ok();
-        let is_named = [None, at(1), at(2), at(3)].map(|second| newer_notice(at(2), second).is_some());
+        let is_named = [None, at(1), at(60), at(3600)].map(|second| newer_notice(at(2), second).is_some());
         assert_eq!(is_named, [false, false, false, true]);
     }
 }

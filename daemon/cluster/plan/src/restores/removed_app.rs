@@ -2,7 +2,7 @@
 //! forgotten the app, its compose file and secrets come from a backup of the whole cluster.
 
 use super::moment::{self, Moment};
-use super::{Chooser, Unplanned, app, places, volume};
+use super::{Chooser, Unplanned, app, places, to_the_second, volume};
 use management::{
     AppRecall, BackupListing, RestoreNotice, RestoreNoticeKind, RestorePlan, RestoreSubject, RestoreWish,
     VolumeWish,
@@ -44,17 +44,27 @@ pub(super) fn plan(chooser: &Chooser<'_>, name: &str) -> Result<RestorePlan, Unp
         return Ok(plan);
     }
 
-    if states.is_empty() {
+    let Some(nearest) = states.first() else {
         return Err(Error::NotFound(format!(
             "{name} was removed, and no backup of the whole cluster has its compose file: deploy it first"
         ))
         .into());
-    }
+    };
+
+    let time = first.timestamp();
+    let text = format!(
+        "Its compose file and secrets come from the nearest backup of the whole cluster that has the app; the \
+         nearest is of {}. A password that was changed between that time and the data's has to be set again.",
+        to_the_second(nearest.timestamp())
+    );
+    plan.notices
+        .push(RestoreNotice::new(RestoreNoticeKind::OtherSecrets, text));
+
     plan.recall = Some(AppRecall {
         app: name.to_owned(),
-        time: first.timestamp(),
+        time,
         place: plan.place,
-        states,
+        states: states.into_iter().map(|state| state.id).collect(),
     });
     Ok(plan)
 }
@@ -85,15 +95,12 @@ fn choose_moment(listing: &BackupListing, name: &str, id: Option<&str>) -> Resul
 }
 
 /// The backups of the whole cluster that are nearest in time to a snapshot.
-fn nearest_states(listing: &BackupListing, saved: &Snapshot) -> Vec<String> {
+fn nearest_states(listing: &BackupListing, saved: &Snapshot) -> Vec<Snapshot> {
     let mut states = listing.candidates();
     states.retain(|one| one.path == CLUSTER_PATH && one.is_whole());
     states.sort_by_key(|one| one.timestamp().duration_since(saved.timestamp()).abs());
+    states.truncate(AppRecall::MAX_STATES);
     states
-        .into_iter()
-        .take(AppRecall::MAX_STATES)
-        .map(|one| one.id)
-        .collect()
 }
 
 /// Adds the restore of one volume, or the reason why the volume stays as it is.

@@ -4,7 +4,8 @@
 //! The undo of a restore is a restore, which stops the programs and has one commit. The boards undo any other
 //! action by renames, while the programs run.
 
-use super::{Chooser, RestoreInput, Unplanned, choice, places, to_the_minute};
+use super::{Chooser, RestoreInput, Unplanned, choice, places, second_attempt, to_the_minute};
+use crate::Reports;
 use management::{
     AppStatus, BackupListing, OperationSpec, Restore, RestoreApp, RestoreNotice, RestoreNoticeKind,
     RestorePlan, UndoWish, Undoable,
@@ -14,11 +15,31 @@ use model::{
     AppSnapshot, AsideCause, AsideSize, BackupPlace, LocalCopy, NodeId, Notice, OperationId, SET_ASIDE_DAYS,
     SetAside, notice,
 };
+use state::View;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An action's files of one volume, on a node.
 pub type Part = (NodeId, SetAside);
+
+/// The snapshots that a prune must keep, as undos take their unchanged files from there. A board that is off
+/// can't list its undos, so the last restore of each of its volumes counts.
+pub fn needed_snapshots<'a>(view: &'a View, reports: &'a Reports) -> BTreeSet<&'a str> {
+    let entries = reports
+        .inventories
+        .values()
+        .flat_map(|inventory| &inventory.set_aside);
+
+    let is_silent =
+        |copy: &LocalCopy| view.node(&copy.node).is_some() && !reports.inventories.contains_key(&copy.node);
+    let unreported = view
+        .local_volumes()
+        .filter(|volume| volume.copies.iter().any(is_silent))
+        .filter_map(|volume| second_attempt::last_attempt(view.operations(), &volume.name));
+
+    let listed = entries.filter_map(SetAside::snapshot);
+    listed.chain(unreported.map(|(_, snapshot)| snapshot)).collect()
+}
 
 /// Lists the actions, the newest first.
 pub fn list(input: &RestoreInput) -> Vec<Undoable> {

@@ -66,6 +66,27 @@ fn an_undo_brings_back_the_records_that_no_backup_has() {
 }
 
 #[test]
+fn the_snapshots_of_an_undo_are_kept_while_its_board_is_off() {
+    let home = &mut Home::new(1, Some(2));
+    home.back_up();
+    home.carry_out(&home.last_restore().unwrap()).unwrap();
+    home.pass(2);
+
+    let needed = |home: &Home| {
+        let all = undo::needed_snapshots(&home.simulated.view, &home.simulated.reports);
+        Vec::from_iter(all.into_iter().map(str::to_owned))
+    };
+    let before = needed(home);
+    assert_eq!(before.len(), VOLUMES.len());
+
+    home.simulated.board_is(2, model::NodeState::Down);
+    home.simulated.new_leader();
+    home.pass(2);
+    disks::flush_history(&mut home.simulated);
+    assert_eq!(needed(home), before);
+}
+
+#[test]
 fn a_volume_that_the_owner_spares_is_not_restored() {
     let home = &mut Home::new(1, None);
     home.back_up();

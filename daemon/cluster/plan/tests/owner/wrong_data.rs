@@ -23,7 +23,7 @@ pub fn lose_volume(home: &mut Home, rng: &mut StdRng) {
     until_held(home, rng, "shop_db", "is gone from");
 
     if rng.random() {
-        home.carry_out(&home.recovery(board)).unwrap();
+        restore_as_advised(home);
     } else {
         println!("  the owner finds the volume in lost+found");
         home.simulated.disks.rows.insert(place.clone(), rows.unwrap());
@@ -63,7 +63,7 @@ pub fn go_back_in_time(home: &mut Home, rng: &mut StdRng) {
     until_held(home, rng, "shop_db", "bramble volume use rows");
 
     if rng.random() {
-        home.carry_out(&home.recovery(board)).unwrap();
+        restore_as_advised(home);
     } else {
         accept(home, board);
     }
@@ -109,7 +109,7 @@ fn spoil(home: &mut Home, rng: &mut StdRng, (service, name): (&str, &str), is_ol
     );
 
     match rng.random_range(0..3) {
-        0 => home.carry_out(&home.last_restore().unwrap()).map(drop).unwrap(),
+        0 => restore_as_advised(home),
         1 => drop(home.simulated.disks.recorded.insert(data, good)),
         _ => {
             disks::request(&mut home.simulated, |one| {
@@ -140,6 +140,15 @@ fn until_held(home: &mut Home, rng: &mut StdRng, service: &str, explanation: &st
     }
     home.pass(rng.random_range(10..90));
     assert!(home.is_told("wrong-data") && home.running(service).is_empty());
+}
+
+fn restore_as_advised(home: &mut Home) {
+    assert!(
+        home.is_told("bramble restore --app shop"),
+        "{:#?}",
+        home.conditions()
+    );
+    home.carry_out(&home.last_restore().unwrap()).unwrap();
 }
 
 fn until_released(home: &mut Home) {

@@ -120,6 +120,11 @@ impl Controller for Container {
         image.or_else(|| self.engine.volumes.progress(container))
     }
 
+    fn lacks_data(&self) -> bool {
+        self.spec()
+            .is_some_and(|container| self.engine.volumes.lacks_data(container))
+    }
+
     fn download(&self) -> Option<model::Download> {
         let image = self.task.spec.container_spec.as_ref()?.image.as_deref()?;
         let (current, total) = self.engine.images.pulled_bytes(image)?;

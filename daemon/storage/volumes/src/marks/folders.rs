@@ -64,7 +64,26 @@ fn locate(path: &Path, mounts: &Mounts) -> Place {
     Place::Native(real)
 }
 
+/// A path without its links, if it leads to something on a file system that keeps marks.
+pub(super) fn real_path(path: &str, mounts: &Mounts) -> Option<String> {
+    match locate(Path::new(path), mounts) {
+        Place::Native(real) => real.into_os_string().into_string().ok(),
+        Place::Foreign | Place::Nowhere | Place::Unknown => None,
+    }
+}
+
 impl Volumes {
+    /// True if a folder has the mark that the cluster expects, on whichever disk.
+    pub(crate) fn has_expected_mark(&self, name: &str) -> bool {
+        let found = self
+            .path_of(name)
+            .and_then(|path| self.examine_folder(&path).known()?);
+        let expected = self.shared.marks.expected(name);
+        found
+            .zip(expected)
+            .is_some_and(|(found, expected)| found.id == expected.id)
+    }
+
     fn place_of(&self, path: &str) -> Place {
         let place = Mounts::read().map_or(Place::Unknown, |mounts| locate(Path::new(path), &mounts));
 

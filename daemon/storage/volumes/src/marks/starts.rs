@@ -1,35 +1,64 @@
 //! The check of a container's folders before its start, and the marks that its data gets then.
 
+use super::folders::real_path;
 use crate::Volumes;
+use crate::held::sources;
 use exec::Error;
+use fsutil::mounts::Mounts;
 use fsutil::threads::run_blocking;
 use model::{ContainerSpec, data_contains, is_anonymous_name};
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
 impl Volumes {
-    /// Examines again what may have changed without Bramble: the included folders that a container mounts, and
-    /// its replicated volumes that are held.
-    pub(crate) async fn recheck(&self, sources: &[String]) {
-        let is_due = |name: &&String| {
-            let is_held = || self.shared.held.borrow().unexpected.contains_key(*name);
-            sources.iter().any(|source| data_contains(name, source))
-                && (name.starts_with('/') || is_held() && self.is_replicated(name))
-        };
-        let expected: Vec<String> = self.shared.marks.expected.lock().keys().cloned().collect();
-        let names: Vec<String> = expected.iter().filter(is_due).cloned().collect();
-        if names.is_empty() {
-            return;
+    /// Examines again what may have changed without Bramble: the included folders that these mounts lead into,
+    /// and the replicated volumes among them that are held. Returns the names of that data.
+    pub(crate) async fn recheck(&self, sources: &[String]) -> Vec<String> {
+        let mut suspects = self.unexpected();
+        let is_folder = |name: &&String| name.starts_with('/');
+        suspects.extend(
+            self.shared
+                .marks
+                .expected
+                .lock()
+                .keys()
+                .filter(is_folder)
+                .cloned(),
+        );
+        if suspects.is_empty() || sources.is_empty() {
+            return Vec::new();
         }
 
-        let this = self.clone();
+        let (this, sources) = (self.clone(), sources.to_vec());
         let checked = run_blocking(move || {
-            for name in &names {
+            let reached = this.reached_by(&sources, suspects);
+            for name in &reached {
                 this.check_replicated(name);
                 let _lock = this.shared.lock.lock();
                 this.check_mark(name);
             }
+            reached
         });
         // Only the end of the daemon cancels the work.
-        let _ = checked.await;
+        checked.await.unwrap_or_default()
+    }
+
+    /// Those of `names` that mounts lead into, also through a link or a volume's `device`.
+    fn reached_by(&self, sources: &[String], names: BTreeSet<String>) -> Vec<String> {
+        let mounts = LazyCell::new(Mounts::read);
+        let places = |name: &String| {
+            let path = self.path_of(name);
+            let real = path
+                .as_ref()
+                .and_then(|path| real_path(path, mounts.as_ref().ok()?));
+            [Some(name.clone()), path, real].into_iter().flatten()
+        };
+
+        let mounted: Vec<String> = sources.iter().flat_map(places).collect();
+        let is_reached = |name: &String| {
+            places(name).any(|outer| mounted.iter().any(|inner| data_contains(&outer, inner)))
+        };
+        names.into_iter().filter(is_reached).collect()
     }
 
     /// Refuses a container whose folder lacks the expected data, before a missing folder would be created.
@@ -37,13 +66,19 @@ impl Volumes {
     /// # Errors
     /// [`Error::Temporary`] with the reason.
     pub async fn check_folders(&self, container: &ContainerSpec) -> Result<(), Error> {
-        let mut folders = crate::held::sources(container);
-        folders.retain(|source| source.starts_with('/'));
-        self.recheck(&folders).await;
+        let reached = self.recheck(&sources(container)).await;
 
         let held = self.shared.held.borrow();
-        let reason = folders.iter().find_map(|folder| held.unexpected_reason(folder));
+        let reason = reached.iter().find_map(|name| held.unexpected_reason(name));
         reason.map_or(Ok(()), |reason| Err(Error::Temporary(reason)))
+    }
+
+    /// True if a container names a volume or folder that lacks the expected data.
+    pub fn lacks_data(&self, container: &ContainerSpec) -> bool {
+        let held = self.shared.held.borrow();
+        sources(container)
+            .iter()
+            .any(|name| held.unexpected_reason(name).is_some())
     }
 
     /// Lets the check cover these included folders and anonymous volumes from now on.
@@ -74,9 +109,13 @@ impl Volumes {
         }
     }
 
-    /// Ends the check of an anonymous volume whose container is removed: no program would miss its files.
+    /// Ends the check of an anonymous volume whose container is removed. A held volume stays held, as Compose
+    /// hands the volume to the container's successor. The caller holds the lock.
     pub(crate) fn end_check(&self, name: &str) {
-        self.retire_mark(name);
-        self.shared.marks.announced.lock().remove(name);
+        self.check_mark(name);
+        if self.check_not_held(name).is_ok() {
+            self.retire_mark(name);
+            self.shared.marks.announced.lock().remove(name);
+        }
     }
 }

@@ -262,6 +262,8 @@ mod other_kinds {
         attribute::write(&photos, &first).unwrap();
         assert!(!check(&photos).await);
         assert_eq!(mismatch(volumes, &name), Some(Mismatch::Older));
+        std::os::unix::fs::symlink(&photos, &away).unwrap();
+        assert!(!check(&away).await);
 
         let id = OperationId::from("a".repeat(25));
         let area = volumes.staging_area(Some(&id), &name, true).unwrap();
@@ -295,7 +297,16 @@ mod other_kinds {
         assert!(acquire().await.is_err() && !volumes.folder(&name).exists());
         assert_eq!(volumes.inventory().marks[&name], None);
 
+        // Compose removes a container, and gives the volume to its successor.
         volumes.release("c1", false).unwrap();
+        assert!(acquire().await.is_err());
+
+        volumes.set_expected_marks(ExpectedMarks::new());
+        acquire().await.unwrap();
+        volumes.begin_checks(vec![name.clone()]).await;
+        record(volumes);
+        volumes.release("c1", false).unwrap();
+        std::fs::remove_dir_all(volumes.folder(&name)).unwrap();
         volumes.check_marks();
         assert_eq!(mismatch(volumes, &name), None);
     }

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use lab::Stopwatch;
 use machine::{Hardware, Machine, Site};
 
 use super::{
     Task,
-    checks::{PAGE, card_of, checked, create, load_image, member, multi_user, reachable, running},
+    checks::{
+        BUSYBOX, PAGE, card_of, checked, create, load_image, member, multi_user, prints, reachable, running,
+    },
     story::StepReport,
 };
 
@@ -49,18 +51,53 @@ fn later_starts(task: &Task, story: &mut StepReport) -> Result<Duration> {
     machine.power_on()?;
     story.step("  and a service of it runs after the next start", &log, || {
         works(machine)?;
-        create(machine, "web", &[], PAGE)?;
-        running(machine, "web", 1)
+        start_programs(machine)
     })?;
-    machine.cut_power()?;
+    story.step("cut as soon as their data is saved", &log, || {
+        machine
+            .sh("bramble backup init /data/backups && bramble backup")
+            .ok()?;
+        machine.cut_power()
+    })?;
     for cut in 1..=LATER_STARTS {
         cut_and_start(machine, story, "later start", usual * cut / (LATER_STARTS + 1))?;
+        story.step("  and no program is held", &log, || programs_run(machine))?;
         machine.cut_power()?;
     }
     story.note(format!(
         "{LATER_STARTS} cuts in later starts, and as many at work: each next start worked"
     ));
     Ok(usual)
+}
+
+/// Starts a service with a named volume and an included folder, and a container with an anonymous volume.
+fn start_programs(machine: &Machine) -> Result<()> {
+    machine.sh("mkdir /data/photos").ok()?;
+    let flags = [
+        "--mount=source=pages,target=/www",
+        "--mount=type=bind,source=/data/photos,target=/photos",
+        "--container-label=bramble.backup.include=/photos",
+    ];
+    create(machine, "web", &flags, PAGE)?;
+
+    let run = format!("docker run -d --name notes --restart always -v /www {BUSYBOX} sh -c '{PAGE}'");
+    machine.sh(&run).ok()?;
+    programs_run(machine)
+}
+
+/// The board expects all three marks, and has found them.
+fn programs_run(machine: &Machine) -> Result<()> {
+    running(machine, "web", 1)?;
+    prints(machine, "docker inspect -f {{.State.Status}} notes", "running")?;
+    prints(
+        machine,
+        "grep -o Generation /var/lib/bramble/expected-marks.json | wc -l",
+        "3",
+    )?;
+
+    let log = machine.sh("journalctl -b -u bramble").ok()?;
+    ensure!(!log.contains("lacks the expected data"), "{log}");
+    Ok(())
 }
 
 /// Starts, cuts after so long, starts again, and wants a working system.
