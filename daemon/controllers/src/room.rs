@@ -97,6 +97,15 @@ impl Disk {
     fn lack(&self, need: &Need) -> u64 {
         self.wanted(need).saturating_sub(self.space.free)
     }
+
+    /// True if undos of so many bytes stay although room is lacking.
+    fn keeps_undos(&self, need: &Need, set_aside: u64) -> bool {
+        match need {
+            Need::Headroom => self.space.free >= self.space.reserve(),
+            // Giving them up would be in vain.
+            Need::Bytes(_) | Need::BytesForUndo(..) => set_aside < self.lack(need),
+        }
+    }
 }
 
 /// Frees room on this board. Cheap to clone.
@@ -217,13 +226,30 @@ fn give_up_undos(volumes: &Volumes, disk: &Disk, need: &Need) -> std::io::Result
         Need::Bytes(_) | Need::Headroom => None,
     };
 
-    let are_kept = match need {
-        Need::Headroom => disk.space.free >= disk.space.reserve(),
-        // Giving them up would be in vain.
-        _ => volumes.set_aside_bytes(&disk.folder, spared) < disk.lack(need),
-    };
-    if are_kept {
+    if disk.keeps_undos(need, volumes.set_aside_bytes(&disk.folder, spared)) {
         return Ok(());
     }
     volumes.give_up_set_aside(&disk.folder, disk.wanted(need), spared)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_undo_outlasts_the_restore_that_has_promised_it() {
+        let disk = |free| Disk {
+            folder: PathBuf::new(),
+            space: Space { total: 200, free },
+            is_card: false,
+        };
+
+        // The largest restore that fits leaves just the reserve.
+        assert_eq!(disk(70).lack(&Need::Bytes(60)), 0);
+        assert!(disk(10).keeps_undos(&Need::Headroom, 95));
+        assert!(!disk(9).keeps_undos(&Need::Headroom, 95));
+
+        assert!(!disk(10).keeps_undos(&Need::Bytes(95), 95));
+        assert!(disk(10).keeps_undos(&Need::Bytes(96), 95));
+    }
 }

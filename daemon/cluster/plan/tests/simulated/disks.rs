@@ -251,7 +251,14 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
             }
         }
         Action::Settle { committed } => {
-            return settle(&mut simulated.disks, id, node, *committed, simulated.now);
+            let expected = bramble_plan::expected_marks(&simulated.view, node);
+            return settle(
+                &mut simulated.disks,
+                id,
+                (node, &expected),
+                *committed,
+                simulated.now,
+            );
         }
         Action::CreateReplicated(volume, spec) if simulated.view.volume(volume).is_none() => {
             let volume = ReplicatedVolume {
@@ -300,7 +307,7 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
 fn settle(
     disks: &mut Disks,
     id: &OperationId,
-    node: &NodeId,
+    (node, expected): (&NodeId, &ExpectedMarks),
     committed: bool,
     now: model::Timestamp,
 ) -> StepEvent {
@@ -327,6 +334,9 @@ fn settle(
             .entry(place.1.clone())
             .and_modify(|count| *count = rows);
         disks.retire(&place);
+        let retired = disks.retired.entry(place.0.clone()).or_default();
+        retired.extend(expected.get(&place.1).map(|mark| mark.id.clone()));
+
         if let Some(replaced) = disks.rows.insert(place.clone(), rows) {
             let cause = model::AsideCause::Restore {
                 snapshot: restore.snapshot.clone(),
