@@ -296,7 +296,7 @@ fn damaged_backup(lab: &Lab, manager: &Board, worker: &Board, usb: &Path) -> Res
 
 fn app_with_two_held_volumes(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
     let project = Project::new(lab, manager)?;
-    project.write("compose.yaml", &SHOP.replace("BOARD", worker.name()))?;
+    project.write("compose.yaml", &SHOP.replace("BOARD", &worker.name()))?;
     project.app("deploy --yes").ok()?;
     inside(
         lab,

@@ -335,7 +335,8 @@ fn settle(
             .and_modify(|count| *count = rows);
         disks.retire(&place);
         let retired = disks.retired.entry(place.0.clone()).or_default();
-        retired.extend(expected.get(&place.1).map(|mark| mark.id.clone()));
+        let of_volume = expected.get(&place.1).filter(|_| !place.1.starts_with('/'));
+        retired.extend(of_volume.map(|mark| mark.id.clone()));
 
         if let Some(replaced) = disks.rows.insert(place.clone(), rows) {
             let cause = model::AsideCause::Restore {
