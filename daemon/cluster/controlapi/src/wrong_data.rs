@@ -45,6 +45,9 @@ pub(crate) fn accept(view: &View, name: &str, board: Option<&NodeId>, now: Times
     let name = &spec::folder(name).unwrap_or_else(|| name.to_owned());
     let old = view.mark_record(name)?;
 
+    // All copies of a replicated volume are equal, and another board may have opened it since the warning.
+    let board = board.filter(|_| view.volumes().all(|volume| volume.spec.name != *name));
+
     let mut record = (**old).clone();
     record.meta.updated_at = now;
     record

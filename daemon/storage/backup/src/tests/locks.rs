@@ -104,7 +104,9 @@ fn restics_locks_are_honoured() {
     .unwrap();
     let mut exclusive = board.restic("key passwd --new-password-file");
     let mut exclusive = exclusive.arg(&pipe).stdout(Stdio::null()).spawn().unwrap();
-    wait_for_a_lock(&board);
+
+    // Its lock's file is not enough: restic gives the lock up if another lock appears a moment later.
+    let _reading = fs::File::options().write(true).open(&pipe).unwrap();
     let refused = board.open().save(&board.saving());
     exclusive.kill().unwrap();
     exclusive.wait().unwrap();
