@@ -70,8 +70,9 @@ fn updated_records(draft: &Draft<'_>) -> Vec<MarkRecord> {
 }
 
 fn of_replicated(draft: &Draft<'_>, volume: &ReplicatedVolume, record: &MarkRecord) -> Boards {
-    // The owner has chosen a copy that lacks the last writes.
-    if volume.accepted {
+    // The owner has chosen a copy that lacks the last writes. A volume that is being filled will lose its name,
+    // which its board would take for a loss.
+    if volume.accepted || model::is_being_filled(&volume.spec.name) {
         return Boards::new();
     }
 
