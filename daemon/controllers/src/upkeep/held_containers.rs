@@ -1,5 +1,5 @@
-//! Containers whose data disk is closed, or whose volume or folder lacks the data that the cluster expects. Holding them
-//! needs no leader.
+//! Containers whose data disk is closed, or whose volume or folder lacks the data that the cluster expects.
+//! Holding them needs no leader.
 
 use crate::Backend;
 use exec::local::ContainerList as _;

@@ -10,7 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 /// Between two searches for images that have expired.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
-/// Between two checks of the free space, while files are set aside. No program on a board writes the reserve of a card so fast.
+/// Between two checks of the free space, while files are set aside.
+/// A fast writer can fill the reserve of a small disk within that time.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Removes the images that have expired, and others while more than the configured percentage of the card is
