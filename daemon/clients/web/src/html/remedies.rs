@@ -28,6 +28,7 @@ pub(super) fn app_of<'a>(view: &View<'a>, condition: &'a Condition) -> &'a str {
 fn is_on_subjects_place(action: Action) -> bool {
     match action {
         Action::RemoveBoard
+        | Action::ReplaceBoard
         | Action::ContinueApp
         | Action::RollBack
         | Action::InstallImage
@@ -40,6 +41,7 @@ fn is_on_subjects_place(action: Action) -> bool {
         | Action::BackUp
         | Action::RestoreCluster => true,
         Action::TakeOver
+        | Action::RepairBoard
         | Action::FreeSpace
         | Action::UseDisk
         | Action::ForgetDisk

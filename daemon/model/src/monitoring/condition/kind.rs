@@ -107,6 +107,8 @@ kinds! {
     SystemUpdate = "system-update", Warning;
     /// A file of the state folder was damaged.
     StateDamaged = "state-damaged", Warning;
+    /// Layers of an image are damaged on the card, and can't be fetched again.
+    ImageDamaged = "image-damaged", Warning;
     /// The join key can't be taken off the card.
     JoinKeyOnCard = "join-key-on-card", Warning;
     /// Boards with another join key want to join.
@@ -119,6 +121,8 @@ kinds! {
     TwoClusters = "two-clusters", Warning;
     /// The LAN has the addresses of a network of the cluster.
     SubnetConflict = "subnet-conflict", Warning;
+    /// A setting has an address in a subnet that the boards have left.
+    SettingStranded = "setting-stranded", Warning;
     /// A firewall blocks a port between two boards in different subnets.
     PortBlocked = "port-blocked", Warning;
     /// Other boards are behind a router, which mDNS names don't cross.
@@ -217,6 +221,10 @@ kinds! {
     ReleaseCheckFailed = "release-check-failed", Hint;
     /// The automatic installation of the latest release failed.
     ReleaseFailed = "release-failed", Warning;
+    /// An obstacle has kept the cluster from new releases for a week.
+    ReleaseBlocked = "release-blocked", Warning;
+    /// A client certificate is near its end, or has just expired.
+    ContextExpiring = "context-expiring", Warning;
     /// An order of a route's certificate failed, or no certificate can be issued at present.
     CertificateFailed = "certificate-failed", Warning;
     /// A route's certificate is near its end, or has expired.

@@ -24,6 +24,10 @@ pub enum RemedyAction {
     TakeOver,
     /// Removes a board that is gone for good.
     RemoveBoard,
+    /// Gives the apps of a dead board to the node that the target names.
+    ReplaceBoard,
+    /// Has the board give up containerd's damaged state, and fetch its images again.
+    RepairBoard,
     /// Deletes unused images.
     FreeSpace,
     /// Mounts the disk that the target names.
