@@ -239,3 +239,18 @@ jobs:
           page=$GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/$notes
           gh release create "$GITHUB_REF_NAME" files/* --verify-tag --prerelease="$PRERELEASE" \
             --title "Bramble ${GITHUB_REF_NAME#v}" --notes "$NOTES Read [what is new, and how to update]($page)." --generate-notes
+      # Boards that have missed releases install the last one of each protocol in turn, from this fixed address
+      # (daemon/docs/reference/updates.md). It is a pre-release, so that it never becomes the latest release.
+      - name: Publish the bundle as the last one of its protocol
+        if: needs.last.outputs.prerelease-reason == ''
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          # The manifest is plain text in the signature, at the bundle's end.
+          tag=$(tail --bytes 65544 files/bramble.raucb | grep -aoE '^build=protocol-[0-9]+' | cut -d= -f2)
+          [[ $tag =~ ^protocol-[0-9]+$ ]] || { echo "::error::bramble.raucb names no protocol."; exit 1; }
+          gh release view "$tag" >/dev/null 2>&1 ||
+            gh release create "$tag" --target "$GITHUB_SHA" --prerelease --latest=false --title "The last release of $tag" \
+              --notes "Boards that have missed releases install this bundle on their way to the latest one. Never delete it."
+          gh release upload "$tag" files/bramble.raucb --clobber

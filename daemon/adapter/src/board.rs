@@ -58,13 +58,16 @@ impl server::Backend for Adapter {
     }
 
     async fn takeover_status(&self) -> model::TakeoverStatus {
-        self.backend.node.takeover_status().await
+        match self.takeover_by_manager().await {
+            Some(status) => status,
+            None => self.backend.node.takeover_status().await,
+        }
     }
 
     async fn take_over(&self) -> Result<(), Error> {
         let command = |done| node::command::Command::ForceNewCluster {
             advertise: None,
-            as_standby: true,
+            as_standby: self.backend.node.store().is_none(),
             done,
         };
         self.command(command).await.map(drop)

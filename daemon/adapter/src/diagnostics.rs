@@ -49,7 +49,7 @@ async fn on_card<T: Send + 'static>(
 #[async_trait]
 impl Diagnostics for Adapter {
     async fn last_known(&self) -> Result<model::LastKnown, Error> {
-        self.by_own_store().await
+        self.without_leader().await
     }
 
     async fn history(&self, filter: HistoryFilter) -> Result<HistoryPage, Error> {

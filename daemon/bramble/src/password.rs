@@ -228,6 +228,14 @@ async fn store(
     Ok(api_client.change("/swarm", set).await?)
 }
 
+/// The cluster. Without a quorum, it comes from this board's own copy, as the page's passwords do.
 async fn cluster(api_client: &ApiClient) -> anyhow::Result<Cluster> {
-    Ok(api_client.get("/swarm").await?)
+    let error = match api_client.get("/swarm").await {
+        Err(error) if error.status() == 503 => error,
+        found => return Ok(found?),
+    };
+
+    let info: serde_json::Value = api_client.get("/info").await?;
+    let own = Option::<Cluster>::deserialize(&info["Swarm"]["Cluster"])?;
+    Ok(own.ok_or(error)?)
 }

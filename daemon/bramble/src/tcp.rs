@@ -82,6 +82,8 @@ pub async fn serve(
 struct CertificateNames {
     root: String,
     addresses: BTreeSet<IpAddr>,
+    /// The cluster's names as they are announced on the LAN.
+    cluster: Vec<String>,
 }
 
 /// Keeps this board's certificate up to date until shutdown.
@@ -94,7 +96,7 @@ pub async fn certify(node: Arc<Node>, tls: Arc<BoardTls>, shutdown: Cancellation
 
 async fn renew(node: &Node, tls: &BoardTls) -> std::convert::Infallible {
     let (mut managers, mut own) = (node.manager.clone(), node.own.reached.clone());
-    let mut floating = node.floating.subscribe();
+    let (mut floating, mut membership) = (node.floating.subscribe(), node.membership.clone());
     let mut last: Option<(CertificateNames, Timestamp)> = None;
     loop {
         managers.mark_unchanged();
@@ -114,6 +116,7 @@ async fn renew(node: &Node, tls: &BoardTls) -> std::convert::Infallible {
                 let wanted = CertificateNames {
                     root: ca.cert_pem().to_owned(),
                     addresses: addresses(node),
+                    cluster: node.cluster_names(),
                 };
                 let now = node.clock.now();
                 let fresh = |(was, made): &(CertificateNames, Timestamp)| {
@@ -136,6 +139,7 @@ async fn renew(node: &Node, tls: &BoardTls) -> std::convert::Infallible {
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
             Ok(()) = floating.changed() => {}
+            Ok(()) = membership.changed() => {}
             changed = managers.changed() => if changed.is_err() { std::future::pending::<()>().await },
             changed = own.changed() => if changed.is_err() { std::future::pending::<()>().await },
         }
@@ -161,10 +165,8 @@ impl BoardTls {
     }
 
     fn make(&self, node: &Node, ca: &pki::Ca, wanted: &CertificateNames) -> Result<(), pki::Error> {
-        // The cluster's name as it is announced on the LAN.
-        let cluster = node.config.cluster.as_deref().and_then(discovery::label);
-        let names = [Some(node.config.hostname.clone()), cluster];
-        let names = names.into_iter().flatten();
+        let cluster = wanted.cluster.iter().filter_map(|name| discovery::label(name));
+        let names = std::iter::once(node.config.hostname.clone()).chain(cluster);
         let mut hosts: Vec<String> = names.map(|name| format!("{name}.local")).collect();
         hosts.extend([node.config.hostname.clone(), "localhost".to_owned()]);
         let addresses: Vec<IpAddr> = wanted.addresses.iter().copied().collect();

@@ -68,7 +68,7 @@ pub use names::suggest_name;
 pub use new_volumes::create_volumes;
 pub use plan::{Action, Kind, Step};
 pub use problem::{Field, Problem, Severity};
-pub use programs::{Program, programs};
+pub use programs::{CONTAINERS_HERE, Program, programs, programs_here};
 pub use progress::{Waiting, waiting, waiting_after_deployment};
 pub use remove::{AppVolumes, Removal, forget, remove, start_removal, volumes_of};
 pub use review::{check_service, review_service};

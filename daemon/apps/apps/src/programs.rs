@@ -20,6 +20,8 @@ pub struct Program {
     pub service: Option<Box<Service>>,
     /// A container's number among the replicas.
     pub replica: Option<u64>,
+    /// The ID of the container to read, in place of a service that can't be reached.
+    pub container: Option<String>,
     depends_on: Vec<String>,
 }
 
@@ -36,6 +38,7 @@ impl Program {
             full_name,
             service: Some(Box::new(service)),
             replica: None,
+            container: None,
             depends_on: options.depends_on.into_iter().chain(options.network_of).collect(),
         }
     }
@@ -52,6 +55,7 @@ impl Program {
             full_name: text(&container["Names"][0]).trim_start_matches('/').to_owned(),
             service: None,
             replica: label("container-number").parse().ok(),
+            container: None,
             depends_on: dependencies.map(str::to_owned).collect(),
         })
     }
@@ -64,7 +68,10 @@ impl Program {
     pub fn path(&self) -> String {
         match &self.service {
             Some(service) => format!("/services/{}", service.id),
-            None => format!("/containers/{}", self.full_name),
+            None => format!(
+                "/containers/{}",
+                self.container.as_ref().unwrap_or(&self.full_name)
+            ),
         }
     }
 
@@ -101,6 +108,33 @@ pub async fn programs(api: &ApiClient, app: &str, names: &[String]) -> Result<Ve
         );
     }
     select(in_start_order(all), app, names)
+}
+
+/// The list of containers that [`programs_here`] needs. A board answers it without a quorum.
+pub const CONTAINERS_HERE: &str = "/containers/json?all=1";
+
+/// An app's programs that have these names, or all without names: one for each of its containers in a board's list.
+pub fn programs_here(containers: &[Json], app: &str, names: &[String]) -> Vec<Program> {
+    let of_app = containers.iter().filter_map(|container| {
+        let label = |name: &str| Some(text(&container["Labels"][name])).filter(|value| !value.is_empty());
+        let service = label("com.docker.swarm.service.name");
+        let owner = label(model::STACK_LABEL).or(label("com.docker.compose.project"));
+        if owner.or(service)? != app {
+            return None;
+        }
+
+        let mut program = Program::of_container(container)?;
+        if let Some(service) = service.filter(|_| program.name.is_empty()) {
+            let short = service.strip_prefix(app).and_then(|rest| rest.strip_prefix('_'));
+            program.name = short.unwrap_or(service).to_owned();
+            program.full_name = service.to_owned();
+        }
+        program.container = Some(text(&container["Id"]).to_owned());
+        Some(program)
+    });
+
+    let is_wanted = |one: &Program| names.is_empty() || names.iter().any(|name| one.is_called(name));
+    of_app.filter(is_wanted).collect()
 }
 
 fn select(mut all: Vec<Program>, app: &str, names: &[String]) -> Result<Vec<Program>, Error> {

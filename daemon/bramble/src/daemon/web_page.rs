@@ -76,7 +76,10 @@ impl WebPage {
         shutdown: CancellationToken,
     ) {
         let node = backend.node.clone();
+        let (named, kept) = (node.clone(), node.kept_join_key.clone());
         let settings = web::Settings {
+            title: Arc::new(move || named.cluster_title()),
+            kept_key: Arc::new(move |cluster| kept.borrow().as_ref()?.key_of(cluster)),
             cluster: node.config.cluster.clone(),
             join_key: node.join_key_text.clone(),
             hostname: node.config.hostname.clone(),

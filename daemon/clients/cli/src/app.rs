@@ -144,13 +144,7 @@ pub(crate) async fn run(noun: Noun<Command>) -> anyhow::Result<()> {
         Command::Upgrade(options) => Box::pin(options.run(api_client)).await?,
         Command::Wish(command) => Box::pin(wishes::run(command, api_client)).await?,
         Command::Ls(Output { json: true }) => json::print_apps(api_client).await?,
-        Command::Ls(_) => {
-            report::print(report::all(&apps::list(api_client).await?));
-            let followers = list(api_client).await?;
-            if !followers.is_empty() {
-                print!("\n{}", table(&followers, Timestamp::now()));
-            }
-        }
+        Command::Ls(_) => Box::pin(print_all(api_client)).await?,
         Command::Check { services, output } => {
             let mut all = Vec::new();
             for name in &services {
@@ -168,6 +162,28 @@ pub(crate) async fn run(noun: Noun<Command>) -> anyhow::Result<()> {
                 println!("{service} keeps its data");
             }
         }
+    }
+    Ok(())
+}
+
+async fn print_all(api_client: &ApiClient) -> anyhow::Result<()> {
+    let all = match apps::list(api_client).await {
+        Ok(all) => all,
+        Err(error) => {
+            let known = crate::no_quorum::explain(api_client, &error).await.ok_or(error)?;
+            let advice = crate::no_quorum::advice(&known).join("\n");
+            ensure!(!known.apps.is_empty(), advice);
+
+            eprintln!("{advice}");
+            println!("{}", crate::no_quorum::apps(&known).join("\n"));
+            return Ok(());
+        }
+    };
+    report::print(report::all(&all));
+
+    let followers = list(api_client).await?;
+    if !followers.is_empty() {
+        print!("\n{}", table(&followers, Timestamp::now()));
     }
     Ok(())
 }

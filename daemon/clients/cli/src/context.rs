@@ -178,7 +178,9 @@ async fn list(api_client: &ApiClient, output: Output) -> anyhow::Result<()> {
         return print_json(&grants);
     }
     if grants.is_empty() {
-        eprintln!("There are no certificates yet: run bramble context create to create one.");
+        eprintln!(
+            "No certificate is valid now, and expired ones are not listed. Run bramble context create to create one."
+        );
         return Ok(());
     }
     let width = grants.iter().map(|grant| grant.name.chars().count()).max();

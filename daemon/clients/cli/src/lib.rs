@@ -6,6 +6,7 @@ mod alert;
 mod app;
 pub mod backup;
 mod balance;
+mod board;
 pub mod completion;
 mod console;
 mod context;
@@ -15,6 +16,7 @@ mod doctor;
 mod files;
 mod history;
 mod https;
+mod no_quorum;
 mod operation;
 mod options;
 mod question;
@@ -127,6 +129,9 @@ pub enum Command {
     /// Update the system of all boards in the cluster, one board at a time.
     #[command(after_help = update::EXAMPLES)]
     Update(update::Update),
+    /// List, restart, rename, replace, retire and reset the boards.
+    #[command(after_help = board::EXAMPLES)]
+    Board(options::Noun<board::Command>),
     /// Switch all boards off safely.
     #[command(after_help = shutdown::EXAMPLES)]
     Shutdown(shutdown::Shutdown),
@@ -169,6 +174,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         Command::DoctorTask { peer } => runtime.block_on(Box::pin(doctor::run_task(&peer))),
         Command::Backup(backup) => runtime.block_on(Box::pin(backup::run(backup))),
         Command::Update(update) => runtime.block_on(Box::pin(update::run(&update))),
+        Command::Board(asked) => runtime.block_on(Box::pin(board::run(asked))),
         Command::Shutdown(asked) => runtime.block_on(Box::pin(shutdown::run(asked))),
         Command::Console(console) => {
             let done = runtime.block_on(console::run(console, password));

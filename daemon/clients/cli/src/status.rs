@@ -1,11 +1,11 @@
 //! `bramble status`: the cluster's health on one screen, with advice for each problem.
 
-use crate::{Output, Socket};
+use crate::{Output, Socket, no_quorum};
 use apps::{App, AppKind};
 use clap::Args;
 use client::ApiClient;
 use management::api;
-use model::{Condition, Node, NodeState, Service, first_names};
+use model::{Condition, ConditionKind, LastKnown, Node, NodeState, Service, first_names};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -37,6 +37,8 @@ struct Summary {
     is_healthy: bool,
     /// The reason why boards or apps are unknown.
     error: Option<String>,
+    /// What this board knows while the cluster has no quorum.
+    last_known: Option<LastKnown>,
     boards: Vec<Entry>,
     apps: Vec<Entry>,
     /// The titles of the operations that have not ended.
@@ -108,7 +110,7 @@ impl Entry {
 }
 
 impl Summary {
-    /// Without a leader, and on an untrusted worker, only the conditions are known.
+    /// Without a leader, and on an untrusted worker, only the conditions and the last known state are read.
     async fn read(engine: &ApiClient) -> anyhow::Result<Self> {
         let (conditions, nodes, apps, services, operations) = tokio::join!(
             engine.call(api::conditions()),
@@ -123,6 +125,11 @@ impl Summary {
             .or(apps.as_ref().err())
             .or(services.as_ref().err())
             .or(operations.as_ref().err());
+        let last_known = match error {
+            Some(error) => no_quorum::explain(engine, error).await,
+            None => None,
+        };
+
         let installed = apps.iter().flatten().filter(|app| !app.members.is_empty());
         let open = operations
             .iter()
@@ -131,6 +138,7 @@ impl Summary {
         let mut summary = Self {
             is_healthy: false,
             error: error.map(ToString::to_string),
+            last_known,
             boards: nodes.iter().flatten().map(Entry::of_board).collect(),
             apps: installed
                 .map(|app| Entry::of_app(app, services.as_deref().unwrap_or_default()))
@@ -138,6 +146,13 @@ impl Summary {
             operations: open.map(|one| one.title.clone()).collect(),
             conditions: conditions?,
         };
+        if summary.last_known.is_some() {
+            // The diagnosis says the same, with the boards' names.
+            use ConditionKind::{Incomplete, NoLeader, NoSession};
+            summary
+                .conditions
+                .retain(|one| !matches!(one.kind, Incomplete | NoLeader | NoSession));
+        }
         summary.boards.sort_by(|one, other| one.name.cmp(&other.name));
         summary.is_healthy = !summary.needs_attention();
         Ok(summary)
@@ -157,9 +172,14 @@ impl Summary {
             "All is well."
         };
         let mut lines = vec![verdict.to_owned(), String::new()];
-        match &self.error {
-            Some(error) => lines.push(format!("This board can't list the boards and apps: {error}")),
-            None => lines.extend([
+        match (&self.last_known, &self.error) {
+            (Some(known), _) => {
+                lines.extend(no_quorum::advice(known));
+                lines.extend((!known.apps.is_empty()).then(String::new));
+                lines.extend(no_quorum::apps(known));
+            }
+            (None, Some(error)) => lines.push(format!("This board can't list the boards and apps: {error}")),
+            (None, None) => lines.extend([
                 format!("Boards       {}", counted(&self.boards, ONLINE)),
                 format!("Apps         {}", counted(&self.apps, RUNNING)),
             ]),
@@ -227,7 +247,6 @@ fn counted(entries: &[Entry], usual: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::ConditionKind;
 
     fn entry(name: &str, state: &'static str) -> Entry {
         Entry {

@@ -7,15 +7,23 @@ pub(crate) mod settings;
 use crate::Output;
 use clap::{ArgGroup, Subcommand, ValueEnum};
 use client::ApiClient;
-use model::settings::{TRUSTED_WORKERS, VOLUME_AFFINITY, VOLUME_DRIVER};
+use model::settings::{ClusterName, NAME, TRUSTED_WORKERS, VOLUME_AFFINITY, VOLUME_DRIVER, Value as _};
 use model::{ClusterSpec, TrustedWorkers, VolumeDriver};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   bramble swarm settings                        list the settings
   bramble swarm settings trusted_workers=none   docker commands work on managers only
+  bramble swarm rename our-home                 the page is then at our-home.local
   bramble swarm join-key                        show the join key, and boards that lack it
   bramble swarm lock-out home-3                 after a card is lost: remove the board and replace all keys";
+
+const RENAME_EXAMPLES: &str = "\
+Examples:
+  bramble swarm rename our-home   the headline of the pages, and their address our-home.local
+  bramble swarm settings name=    return to the name on the cards
+
+The name on the cards keeps working, and new boards still join by it. Don't edit it.";
 
 const UPDATE_EXAMPLES: &str = "\
 Examples:
@@ -56,6 +64,13 @@ pub enum Swarm {
         changes: Vec<(&'static str, String)>,
         #[command(flatten)]
         output: Output,
+    },
+    /// Give the cluster another name.
+    #[command(after_help = RENAME_EXAMPLES)]
+    Rename {
+        /// The new name.
+        #[arg(value_parser = cluster_name)]
+        name: ClusterName,
     },
     /// Show or replace the join key, and list boards that lack the newest keys.
     #[command(after_help = keys::JOIN_KEY_EXAMPLES)]
@@ -112,9 +127,22 @@ pub(crate) async fn run(command: Swarm, api_client: &ApiClient) -> anyhow::Resul
             volume_affinity,
         } => update(api_client, trusted_workers, volume_driver, volume_affinity).await,
         Swarm::Settings { changes, output } => settings::run(api_client, &changes, output).await,
+        Swarm::Rename { name } => rename(api_client, &name).await,
         Swarm::JoinKey(asked) => keys::join_key(api_client, &asked).await,
         Swarm::LockOut(asked) => keys::lock_out(api_client, &asked).await,
     }
+}
+
+fn cluster_name(text: &str) -> Result<ClusterName, String> {
+    ClusterName::parse(text).ok_or_else(|| format!("must be {}", ClusterName::ALLOWED))
+}
+
+async fn rename(api_client: &ApiClient, name: &ClusterName) -> anyhow::Result<()> {
+    settings::set(api_client, &[(NAME.label, &name.0)]).await?;
+    println!(
+        "The cluster is now {name}.local. The name on the cards keeps working, and boards still join by it."
+    );
+    Ok(())
 }
 
 async fn update(

@@ -1,4 +1,4 @@
-//! `bramble takeover`: the standby continues without the only manager.
+//! `bramble takeover`: the standby continues without the only manager, or a manager without its quorum.
 
 use crate::Socket;
 use crate::question::confirm;
@@ -13,7 +13,9 @@ Examples:
   bramble takeover              show the same, ask, and take over
 
 Run it on the standby: the second of two boards, which keeps a copy of the manager's store. Switch the
-manager off first. If the manager returns, it joins as the new standby.";
+manager off first. If the manager returns, it joins as the new standby.
+
+If most managers of a larger cluster are gone for good, run it on one of the managers that are left.";
 
 /// `bramble takeover`
 #[derive(Args)]
@@ -39,29 +41,42 @@ pub async fn run(asked: Takeover) -> anyhow::Result<()> {
         bail!(obstacle);
     }
     println!("{}", consequences(&status));
-    if only_shows {
+    if asked.dry_run {
         return Ok(());
     }
     println!("{}", status.pledge());
     if !asked.yes {
-        confirm(&format!("Is {} switched off?", status.manager))?;
+        let verb = if status.missing.len() > 1 { "Are" } else { "Is" };
+        confirm(&format!("{verb} {} switched off?", status.manager))?;
     }
     eprintln!("Taking over …");
     api_client
         .call(api::take_over(asked.force, !status.outdated.is_empty()))
         .await?;
-    println!(
-        "This board is the manager, and starts the services. If {0} returns, it joins as the standby. If it is gone for good: docker \
-         node rm {0}",
-        status.manager
-    );
+
+    println!("This board is the manager, and starts the services.");
+    if status.standby {
+        println!(
+            "If {0} returns, it joins as the standby. If it is gone for good: bramble board replace {0}",
+            status.manager
+        );
+        return Ok(());
+    }
+    println!("To continue the apps of the missing boards from their backups, and remove those boards:");
+    for name in &status.missing {
+        println!("  bramble board replace {name}");
+    }
     Ok(())
 }
 
 /// Describes what continues, and what does not.
 fn consequences(status: &TakeoverStatus) -> String {
     let manager = &status.manager;
-    let mut lines = vec![format!("This board is the standby of {manager}.")];
+    let mut lines = vec![if status.standby {
+        format!("This board is the standby of {manager}.")
+    } else {
+        format!("This board would continue as the only manager, without {manager}.")
+    }];
     if let Some(last) = status.last_contact {
         let last = last.strftime("%Y-%m-%d %H:%M:%S UTC");
         lines.push(format!(
@@ -76,8 +91,9 @@ fn consequences(status: &TakeoverStatus) -> String {
     }
     if !status.left_behind.is_empty() {
         let names = status.left_behind.join(", ");
+        let them = if status.missing.len() > 1 { "them" } else { "it" };
         lines.push(format!(
-            "Volumes that stay on {manager}, and whose services wait for it: {names}"
+            "Volumes that stay on {manager}, and whose services wait for {them}: {names}"
         ));
     }
     lines.push(format!("Standalone containers on {manager} stay there."));

@@ -25,6 +25,9 @@ use tokio::time::Instant;
 /// How long the credentials are cached.
 const MAX_AGE: Duration = Duration::from_secs(5);
 
+/// Looks up a join key by its cluster's name.
+type KeyOfCluster = dyn Fn(&str) -> Option<Hidden<String>> + Send + Sync;
+
 /// The board's settings that the page needs.
 #[derive(Clone)]
 pub struct Settings {
@@ -32,6 +35,10 @@ pub struct Settings {
     pub cluster: Option<String>,
     /// That cluster's join key, from which the initial password is derived.
     pub join_key: watch::Receiver<Option<Hidden<String>>>,
+    /// The join key that the board has stored for a cluster, which the card may no longer name.
+    pub kept_key: Arc<KeyOfCluster>,
+    /// The name that the owner has given the cluster.
+    pub title: Arc<dyn Fn() -> Option<String> + Send + Sync>,
     /// The board's host name.
     pub hostname: String,
     /// A folder on tmpfs.
@@ -321,8 +328,9 @@ impl Access {
             (cluster, card) => cluster == card,
         };
         let join_key = self.settings.join_key.borrow().clone();
-        match join_key.as_ref().filter(|_| is_meant) {
-            Some(key) => Ok(password::first(key)),
+        let kept = || (self.settings.kept_key)(report.cluster.as_deref()?);
+        match join_key.filter(|_| is_meant).or_else(kept) {
+            Some(key) => Ok(password::first(&key)),
             None => Err(Error::Conflict(
                 "This cluster has no password yet. Run bramble password --new on one of its boards."
                     .to_owned(),

@@ -42,6 +42,8 @@ pub(crate) fn settings() -> Settings {
     Settings {
         cluster: Some("home".to_owned()),
         join_key: watch::channel(Some(Hidden::new("key".to_owned()))).1,
+        kept_key: Arc::new(|_| None),
+        title: Arc::new(|| None),
         hostname: "kitchen".to_owned(),
         run_dir: std::env::temp_dir(),
         state_dir: std::env::temp_dir().join("bramble-web-tests"),

@@ -33,7 +33,9 @@ const CLEANUP_INTERVAL: Duration = Duration::from_secs(300);
 
 /// The state that all routes share.
 pub(crate) struct Page {
-    pub name: String,
+    /// The cluster's name on the card, or else the board's name.
+    pub name_on_card: String,
+    title: Arc<dyn Fn() -> Option<String> + Send + Sync>,
     pub engine: ApiClient,
     pub access: Access,
     pub observer: Observer,
@@ -55,7 +57,8 @@ impl Page {
         let engine = ApiClient::in_process(engine_api, AccessRole::View, "the web page");
         let name = settings.cluster.clone();
         let page = Arc::new(Self {
-            name: name.unwrap_or_else(|| settings.hostname.clone()),
+            name_on_card: name.unwrap_or_else(|| settings.hostname.clone()),
+            title: settings.title.clone(),
             observer: Observer::new(&engine),
             icons: Icons::new(engine.clone()),
             loader: apps::Loader::confined(&settings.run_dir),
@@ -69,6 +72,11 @@ impl Page {
         });
         tokio::spawn(clean_up(Arc::downgrade(&page)));
         Ok(page)
+    }
+
+    /// The cluster's name for people.
+    pub fn name(&self) -> String {
+        (self.title)().unwrap_or_else(|| self.name_on_card.clone())
     }
 
     /// A place now, and its tag. `query` has its address `at`, and the browser's time `zone`.

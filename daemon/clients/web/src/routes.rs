@@ -140,7 +140,7 @@ async fn shell(State(page): State<Arc<Page>>, headers: HeaderMap) -> Response {
     let host = host(&headers).filter(|_| page.authority.borrow().is_some());
     let encrypted = host.as_ref().map(by_https);
     let edition = EDITION.to_str().unwrap_or_default();
-    markup(html::shell(&page.name, edition, encrypted.as_deref()))
+    markup(html::shell(&page.name(), edition, encrypted.as_deref()))
 }
 
 /// The URL of the page by HTTPS, which has the same port. A browser that came by HTTP leaves out port 80, which HTTPS must name.

@@ -46,6 +46,7 @@ pub fn update(
         .filter_map(|node| node.status.addr.as_deref()?.parse().ok());
     check_proxies(&spec, Some(&old.spec), boards)?;
     crate::routes::check_credentials(&old.spec, &spec)?;
+    crate::routes::check_cluster_name(view, &old.spec, &spec)?;
     let mut cluster = (**old).clone();
     authority::change(&mut cluster, &mut spec.ca_config, &old.spec.ca_config, now)?;
     if let Some(keys) = &mut cluster.keys {

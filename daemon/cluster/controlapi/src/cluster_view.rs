@@ -104,9 +104,10 @@ impl ClusterView {
     /// A node with its reported state and its part in the quorum.
     pub fn node(&self, node: &Node) -> Node {
         let mut shown = node.clone();
-        // Only the planner reads these.
+        // Only the leader's rules read these.
         shown.lan_since = None;
         shown.spec_version = None;
+        shown.former_subnets.clear();
         shown.membership.trusted = Some(node.is_trusted_by(self.view.cluster().map(|cluster| &**cluster)));
         if let Some(report) = self.reports.nodes.get(&node.id).cloned() {
             shown.status.state = report.state;
@@ -211,6 +212,21 @@ impl ClusterView {
     /// The crowded boards, and the proposed moves.
     pub fn balance(&self) -> management::BalanceProposal {
         plan::relief_proposal(&self.view, &self.reports, self.now, &mut self.rng())
+    }
+
+    /// The plan for a board's retirement or replacement; none if there is no such node.
+    pub fn departure(
+        &self,
+        node: &NodeId,
+        choices: management::Departure,
+    ) -> Option<management::DeparturePlan> {
+        plan::plan_departure(
+            &self.view,
+            &self.reports,
+            (node, choices),
+            self.now,
+            &mut self.rng(),
+        )
     }
 
     /// The services that follow their tags, by name.

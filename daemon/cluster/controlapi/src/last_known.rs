@@ -10,9 +10,6 @@ pub fn of(view: &View, voters: &[(NodeId, bool)], now: Timestamp) -> LastKnown {
         view.node(id)
             .map_or_else(|| id.to_string(), |node| node.description.hostname.clone())
     };
-    let silent = voters.iter().filter(|(_, answers)| !answers);
-    let mut missing: Vec<String> = silent.map(|(id, _)| name(id)).collect();
-    missing.sort();
     let routes = crate::certificates::status(view, now).routes;
     let mut apps: BTreeMap<&str, KnownApp> = BTreeMap::new();
     for service in view
@@ -42,9 +39,8 @@ pub fn of(view: &View, voters: &[(NodeId, bool)], now: Timestamp) -> LastKnown {
         ..app
     };
     LastKnown {
-        needed: (voters.len() / 2 + 1).saturating_sub(voters.len() - missing.len()),
-        missing,
         apps: apps.into_iter().map(named).collect(),
+        ..LastKnown::of_managers(voters.iter().map(|(id, answers)| (name(id), *answers)))
     }
 }
 

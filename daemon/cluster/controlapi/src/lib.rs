@@ -63,6 +63,7 @@ pub mod polls;
 mod port_ranges;
 mod public_view;
 mod registry_logins;
+pub mod release_obstacle;
 mod releases;
 pub mod remote;
 mod request;

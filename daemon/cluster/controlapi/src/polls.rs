@@ -1,7 +1,8 @@
 //! When the leader asks servers outside for news: registries for the tags that services follow, and a URL for the latest release.
 
 use crate::ClusterView;
-use management::rollout::ReleasePolicy;
+use management::rollout::catch_up::is_catching_up;
+use management::rollout::{ReleasePolicy, newer_release};
 use model::{Node, NodeRole, NodeState, Service, UPDATE_LABEL, tag_and_digest};
 use spec::LabelOptions;
 use std::collections::BTreeMap;
@@ -34,29 +35,37 @@ pub fn tags(cluster: &ClusterView) -> Vec<(Duration, Arc<Service>)> {
     by_age.into_values().collect()
 }
 
+/// The URL of the latest release, if the cluster looks for releases, or is on its way to that release.
+pub(crate) fn releases_url(cluster: &ClusterView) -> Option<String> {
+    let nodes = cluster.view.nodes().map(AsRef::as_ref);
+    let policy = ReleasePolicy::of(&cluster.view.cluster()?.spec, nodes);
+
+    let operations = cluster.view.operations().map(AsRef::as_ref);
+    let is_polled = policy.polled_url().is_some() || is_catching_up(operations, cluster.now);
+    policy.url.filter(|_| is_polled)
+}
+
 /// The releases' URL if it is due, and a board that can verify its bundle.
 pub fn release(cluster: &ClusterView) -> Option<(String, Node)> {
-    let policy = ReleasePolicy::of(
-        &cluster.view.cluster()?.spec,
-        cluster.view.nodes().map(AsRef::as_ref),
-    );
-    let url = policy.polled_url()?;
+    let url = releases_url(cluster)?;
     let is_fresh = cluster.reports.release.as_ref().is_some_and(|last| {
         let interval = if last.found.is_ok() {
             RELEASE_INTERVAL
         } else {
             RELEASE_RETRY
         };
-        last.url == url && cluster.now.duration_since(last.at).unsigned_abs() < interval
+        // Once a release on the way is installed, the next one is due.
+        let nodes = cluster.view.nodes().map(AsRef::as_ref);
+        let is_passed = last.via.is_some() && newer_release(last, nodes).is_none();
+
+        last.url == url && !is_passed && cluster.now.duration_since(last.at).unsigned_abs() < interval
     });
+
     let boards = cluster.view.nodes().filter(|node| !is_fresh && node.runs_image());
     let ready = boards
         .map(|node| cluster.node(node))
         .filter(|node| node.status.state == NodeState::Ready);
-    Some((
-        url.to_owned(),
-        ready.max_by_key(|node| node.spec.role == NodeRole::Manager)?,
-    ))
+    Some((url, ready.max_by_key(|node| node.spec.role == NodeRole::Manager)?))
 }
 
 #[cfg(test)]
@@ -131,6 +140,7 @@ mod tests {
         ] {
             reports.release = Some(Arc::new(ReleaseCheck {
                 url: url.to_owned(),
+                via: None,
                 at: Timestamp::default(),
                 found: found.clone(),
             }));

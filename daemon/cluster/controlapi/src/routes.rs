@@ -54,6 +54,33 @@ pub(crate) fn check_credentials(old: &ClusterSpec, new: &ClusterSpec) -> Result<
     Ok(())
 }
 
+/// Checks that the cluster's new name is not that of a board or a route.
+pub(crate) fn check_cluster_name(view: &View, old: &ClusterSpec, new: &ClusterSpec) -> Result<(), Error> {
+    let Some(name) = settings::NAME
+        .get(new)
+        .filter(|name| settings::NAME.get(old).as_ref() != Some(name))
+    else {
+        return Ok(());
+    };
+    let local = format!("{name}.local");
+
+    let hostnames = view.nodes().map(|node| &node.description.hostname);
+    let mut labels = hostnames.filter_map(|hostname| hostname.split('.').next());
+    let board = labels.find(|label| label.eq_ignore_ascii_case(&name.0));
+    let has_route =
+        |service: &&std::sync::Arc<Service>| spec::routes_of(service).iter().any(|route| route.name == local);
+    let service = view.services().find(has_route);
+
+    let owner = match (board, service) {
+        (Some(board), _) => format!("board {board}"),
+        (None, Some(service)) => format!("a route of {}", service.spec.name),
+        (None, None) => return Ok(()),
+    };
+    Err(Error::invalid(format!(
+        "{local} is already the name of {owner}: choose another name"
+    )))
+}
+
 /// An incompatible board gets no changes: it would go on serving a route without the sign-in, and take a tunnel's clients for the LAN.
 fn check_releases(view: &View, options: &LabelOptions) -> Result<(), Error> {
     let label = match (options.sign_in, options.is_tunnel) {
@@ -72,10 +99,14 @@ fn check_releases(view: &View, options: &LabelOptions) -> Result<(), Error> {
 /// The names at which browsers open the web page, with their owners. A service with such a name would get the page's cookies.
 fn page_names(view: &View) -> impl Iterator<Item = (String, String)> {
     let cluster = view.cluster().and_then(|cluster| cluster.spec.name.as_deref());
+    let title = view
+        .cluster()
+        .and_then(|cluster| cluster.spec.labels.as_ref()?.get(settings::NAME.label));
+    let cluster = cluster.into_iter().chain(title.map(String::as_str));
     let cluster = cluster.map(|name| (name, "the cluster's web page".to_owned()));
     let hostnames = view.nodes().map(|node| node.description.hostname.as_str());
     let boards = hostnames.map(|name| (name, format!("board {name}")));
-    cluster.into_iter().chain(boards).flat_map(|(name, owner)| {
+    cluster.chain(boards).flat_map(|(name, owner)| {
         let name = name.to_ascii_lowercase();
         let local = format!("{}.local", name.split('.').next().unwrap_or_default());
         [(local, owner.clone()), (name, owner)]

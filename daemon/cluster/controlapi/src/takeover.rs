@@ -1,4 +1,4 @@
-//! A standby's takeover: when it is refused, and what continues.
+//! A takeover by a standby, or by a manager without a quorum: when it is refused, and what continues.
 
 use crate::standby::only_manager;
 use model::{NodeId, ReplicatedVolume, TakeoverStatus, Timestamp};
@@ -69,18 +69,61 @@ pub fn status(copy: Option<&View>, me: &NodeId, contact: Contact) -> TakeoverSta
             status.outdated.extend(outdated_copy(view, volume, me));
         }
     }
-    for volume in view.local_volumes() {
-        let only = volume.chosen_copy().or_else(|| {
-            let mut with_data = volume.copies.iter().filter(|copy| copy.has_data());
-            with_data.next().filter(|_| with_data.next().is_none())
-        });
-        if only.is_some_and(|copy| copy.node == manager.id) {
-            status.left_behind.push(volume.name.clone());
-        }
+    status.left_behind.extend(local_volumes_on(view, &[&manager.id]));
+    status.volumes.sort();
+    status.left_behind.sort();
+    status
+}
+
+/// What a takeover by a manager would do. `voters`: the managers, each with true if it answers. `is_led`: a leader answers.
+pub fn by_manager(view: &View, voters: &[(NodeId, bool)], is_led: bool) -> TakeoverStatus {
+    let known = crate::last_known::of(view, voters, Timestamp::default());
+    if is_led || known.needed == 0 {
+        let refusal = "This board is no standby but a manager, and its cluster has a quorum: no takeover is needed. For a \
+                       board that is gone for good, run bramble board replace NAME.";
+        return TakeoverStatus {
+            refusal: Some(refusal.to_owned()),
+            ..TakeoverStatus::default()
+        };
+    }
+
+    let silent = voters.iter().filter(|(_, answers)| !answers);
+    let missing: Vec<&NodeId> = silent.map(|(id, _)| id).collect();
+    let mut status = TakeoverStatus {
+        manager: known.missing_names(),
+        outdated: vec![format!(
+            "Changes to the cluster that only {} had are lost.",
+            known.missing_names()
+        )],
+        missing: known.missing,
+        left_behind: local_volumes_on(view, &missing),
+        ..TakeoverStatus::default()
+    };
+
+    for volume in view.volumes() {
+        let mut others = volume.copies.iter().filter(|copy| !missing.contains(&&copy.node));
+        let list = if others.any(|copy| volume.is_in_step_on(&copy.node)) {
+            &mut status.volumes
+        } else {
+            &mut status.left_behind
+        };
+        list.push(volume.spec.name.clone());
     }
     status.volumes.sort();
     status.left_behind.sort();
     status
+}
+
+/// The names of the local volumes whose files are only on one of these boards.
+fn local_volumes_on(view: &View, boards: &[&NodeId]) -> Vec<String> {
+    let found = view.local_volumes().filter(|volume| {
+        let only = volume.chosen_copy().or_else(|| {
+            let mut with_data = volume.copies.iter().filter(|copy| copy.has_data());
+            with_data.next().filter(|_| with_data.next().is_none())
+        });
+        only.is_some_and(|copy| boards.contains(&&copy.node))
+    });
+    found.map(|volume| volume.name.clone()).collect()
 }
 
 /// The sentence on this board's copy of a volume, if that was complete once.
@@ -208,5 +251,21 @@ mod tests {
         for unchanged in [behind, open_here, volume("db", &["a"])] {
             assert_eq!(without_writer(unchanged.clone(), &"a".into(), NOW), unchanged);
         }
+    }
+
+    #[test]
+    fn a_manager_takes_over_only_without_a_quorum_and_with_consent() {
+        let status = |answering: usize, is_led| {
+            let ids = ["a", "b", "c"].into_iter().enumerate();
+            let voters: Vec<(NodeId, bool)> = ids.map(|(at, id)| (id.into(), at < answering)).collect();
+            by_manager(&View::default(), &voters, is_led)
+        };
+        assert!(status(2, false).obstacle(true, true).is_some());
+        assert!(status(1, true).obstacle(true, true).is_some());
+
+        let alone = status(1, false);
+        assert!(alone.pledge().starts_with("b and c must be switched off"));
+        assert!(alone.obstacle(true, false).is_some());
+        assert_eq!(alone.obstacle(false, true), None);
     }
 }

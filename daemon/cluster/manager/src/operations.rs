@@ -42,8 +42,20 @@ impl Manager {
     }
 
     /// Takes the result of a look for a new release at a URL.
-    pub fn report_release_check(&self, url: String, found: Result<management::BundleManifest, String>) {
-        self.inner.reported.take_release_check(url, found);
+    pub fn report_release_check(&self, url: String, next: management::rollout::catch_up::NextRelease) {
+        self.inner.reported.take_release_check(url, next);
+    }
+
+    /// Stores the beginning or the end of an obstacle to new releases. Writes nothing otherwise.
+    ///
+    /// # Errors
+    /// If this manager no longer leads.
+    pub async fn record_release_obstacle(&self) -> Result<(), model::errdefs::Error> {
+        let Some(since) = controlapi::release_obstacle::news(&self.seen()) else {
+            return Ok(());
+        };
+        self.change(|view| Ok((controlapi::release_obstacle::record(view, since), ())))
+            .await
     }
 
     /// Takes the apps that have a newer file, each with the number of the version that was compared, and the file's revision.

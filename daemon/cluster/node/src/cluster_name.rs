@@ -1,16 +1,47 @@
-//! The cluster's own name on the LAN (`home.local`): decides if this board may answer to it. `discovery` lets one of those that may.
+//! The cluster's names on the LAN (`home.local`): decides if this board may answer to them. `discovery` lets one of those that may.
 
 use crate::candidates;
 use crate::node::Node;
+use crate::statedir::SavedMembership;
 use discovery::{Announcement, ClusterName, Role};
 use model::NodeRole;
+use model::settings::NAME;
 use std::net::{IpAddr, SocketAddr};
 
-/// The name, if this board may answer to it: as a manager that shows the page, at `page`. Only a name that a card gave: others are all
-/// called alike. Workers don't, as they may have to ask others whether somebody may come in.
-pub(crate) fn wanted(node: &Node, own: &Announcement, page: SocketAddr) -> Option<ClusterName> {
-    let name = node.config.cluster.as_deref()?;
-    let view = node.store().filter(|_| manages(own, name))?.view();
+impl Node {
+    /// The name that the owner has given the cluster.
+    pub fn cluster_title(&self) -> Option<String> {
+        NAME.get(&self.membership.borrow().settings).map(|name| name.0)
+    }
+
+    /// The cluster's names before `.local`.
+    pub fn cluster_names(&self) -> Vec<String> {
+        names(&self.membership.borrow())
+    }
+}
+
+/// The owner's name, and the name that the cards gave. Clusters that were founded by hand are all called alike.
+fn names(saved: &SavedMembership) -> Vec<String> {
+    let title = NAME.get(&saved.settings).map(|name| name.0);
+    let of_cards = saved.by_card().then(|| saved.cluster.to_ascii_lowercase());
+
+    let mut all: Vec<String> = title.into_iter().chain(of_cards).collect();
+    all.dedup();
+    all
+}
+
+/// The names that this board may answer to: as a manager that shows the page, at `page`. Workers don't, as they may have to ask others
+/// whether somebody may come in.
+pub(crate) fn wanted(node: &Node, own: &Announcement, page: SocketAddr) -> Vec<ClusterName> {
+    let names = node.cluster_names();
+    names
+        .iter()
+        .filter_map(|name| claim(node, own, page, name))
+        .collect()
+}
+
+fn claim(node: &Node, own: &Announcement, page: SocketAddr, name: &str) -> Option<ClusterName> {
+    let view = node.store().filter(|_| own.role == Role::Manager)?.view();
     let mut members = view.nodes();
     if members.any(|member| is_called(&member.description.hostname, name)) {
         return None;
@@ -34,11 +65,6 @@ pub(crate) fn wanted(node: &Node, own: &Announcement, page: SocketAddr) -> Optio
     })
 }
 
-/// True of a manager of the cluster that its card names. The cards of one cluster may have that name in different letter case.
-fn manages(own: &Announcement, card: &str) -> bool {
-    own.role == Role::Manager && own.cluster.eq_ignore_ascii_case(card)
-}
-
 /// True of a board that is called like the cluster: it has the name already, and keeps it while it is off.
 fn is_called(hostname: &str, cluster: &str) -> bool {
     let label = hostname.split('.').next().unwrap_or_default();
@@ -50,23 +76,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_manager_answers_to_the_cluster_s_name_however_its_card_spells_it() {
-        let own = |role, cluster: &str| Announcement {
-            role,
-            cluster: cluster.to_owned(),
-            ..Announcement::default()
-        };
-        for (role, cluster, expected) in [
-            (Role::Manager, "home", true),
-            (Role::Manager, "Home", true),
-            (Role::Manager, "shop", false),
-            (Role::Worker, "home", false),
+    fn a_renamed_cluster_keeps_the_name_of_its_cards() {
+        for (of_cards, title, expected) in [
+            ("Home", None, "home"),
+            ("home", Some("Villa"), "villa home"),
+            ("home", Some("home"), "home"),
+            ("default", Some("villa"), "villa"),
+            ("", Some("no name"), ""),
         ] {
-            assert_eq!(
-                manages(&own(role, cluster), "home"),
-                expected,
-                "{role:?} {cluster}"
-            );
+            let label = title.map(|title| (NAME.label.to_owned(), title.to_owned()));
+            let saved = SavedMembership {
+                cluster: of_cards.to_owned(),
+                settings: label.into_iter().collect(),
+                ..SavedMembership::default()
+            };
+            assert_eq!(names(&saved).join(" "), expected);
         }
     }
 

@@ -147,27 +147,39 @@ fn config(node: &Node, saved: SavedFloating) -> Option<Config> {
 
 async fn take_part(node: &Node, config: &Config, stop: impl Future<Output = Stop> + Send) {
     let board = watch::Sender::new(board(node));
-    let last = parking_lot::Mutex::new(None);
-    let report = |status: Status| {
-        if last.lock().replace(status.clone()).as_ref() != Some(&status) {
-            publish(node, config, status);
+    let (status, published) = (parking_lot::Mutex::new(None), parking_lot::Mutex::new(None));
+
+    // The verdict also depends on the managers' addresses, which follow a new router later than the links do.
+    let refresh = || {
+        let Some(status): Option<Status> = status.lock().clone() else {
+            return;
+        };
+        let is_out_of_reach = matches!(status.problem, Some(Problem::OtherSubnet(..) | Problem::NoLink));
+        let verdict = (status, is_out_of_reach && has_managers_elsewhere(node));
+        if published.lock().replace(verdict.clone()).as_ref() != Some(&verdict) {
+            publish(node, config, verdict.0, verdict.1);
         }
     };
+    let report = |new: Status| {
+        *status.lock() = Some(new);
+        refresh();
+    };
+
     let stop = std::pin::pin!(stop);
     tokio::select! {
         () = floating::run(config, board.subscribe(), &report, stop) => {}
-        never = watch_board(node, &board) => match never {},
+        never = watch_board(node, &board, &refresh) => match never {},
     }
 }
 
-fn publish(node: &Node, config: &Config, status: Status) {
+/// `is_for_others`: this board can't hold the address, but boards in other subnets may.
+fn publish(node: &Node, config: &Config, status: Status, is_for_others: bool) {
     let condition = status.problem.as_ref().map(|problem| {
         let condition = Condition::new(ConditionKind::FloatingAddress, problem.message());
-        match problem {
-            Problem::OtherSubnet(..) | Problem::NoLink if has_managers_elsewhere(node) => {
-                condition.with_severity(Severity::Hint)
-            }
-            _ => condition.advise(problem.advice()),
+        if is_for_others {
+            condition.with_severity(Severity::Hint)
+        } else {
+            condition.advise(problem.advice())
         }
     });
     let status = FloatingStatus {
@@ -206,13 +218,14 @@ fn board(node: &Node) -> Board {
     }
 }
 
-async fn watch_board(node: &Node, state: &watch::Sender<Board>) -> Infallible {
+async fn watch_board(node: &Node, state: &watch::Sender<Board>, refresh: &(dyn Fn() + Sync)) -> Infallible {
     let (mut tasks, mut manager) = (node.tasks.clone(), node.manager.clone());
     let (mut conditions, mut address) = (node.conditions.subscribe(), node.own.address.clone());
-    let mut changes = None;
+    let (mut membership, mut changes) = (node.membership.clone(), None);
     loop {
         changes = changes.or_else(|| Changes::follow().ok());
         set(state, board(node));
+        refresh();
         let relinked = async {
             match &mut changes {
                 Some(changes) => changes.next().await,
@@ -225,6 +238,7 @@ async fn watch_board(node: &Node, state: &watch::Sender<Board>) -> Infallible {
             () = changed(&mut manager) => {}
             () = changed(&mut conditions) => {}
             () = changed(&mut address) => {}
+            () = changed(&mut membership) => {}
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
         }
     }

@@ -55,6 +55,11 @@ impl JoinKeys {
         self.stretched.subscribe()
     }
 
+    /// The key of the cluster that this board has joined, whatever its card names now.
+    pub fn kept(&self) -> watch::Receiver<Option<KeptJoinKey>> {
+        self.kept.subscribe()
+    }
+
     /// The id of the key that the cluster gave, once it is on the disk.
     pub fn saved_id(&self) -> watch::Receiver<Option<String>> {
         self.saved_id.subscribe()
@@ -70,13 +75,16 @@ impl JoinKeys {
         }
         let named = node.config.cluster.as_ref();
         let is_on_card = named.is_some_and(|named| named.eq_ignore_ascii_case(&cluster));
+        // A card on which only the name was edited has no key of its own, and boards must still be able to join.
+        let is_in_use = is_on_card || node.config.join_key.is_none();
+
         let (mut news, mut tried, mut retry_at) = (ClusterNews::new(node), None, None);
         loop {
             let wanted = self.wanted(&cluster, is_on_card, &mut news);
             let is_due = wanted != tried || retry_at.is_some_and(|at| at <= Instant::now());
             if let Some(kept) = wanted.filter(|_| is_due) {
                 // Use the key before saving it: a failing card must not keep the old key valid.
-                if is_on_card {
+                if is_in_use {
                     self.take_into_use(kept.key()).await;
                 }
                 self.kept.send_replace(Some(kept.clone()));

@@ -124,7 +124,6 @@ impl Life {
             membership: saved,
             identity,
             is_locked,
-            repairs,
         } = Saved::read(&board, &clock)?;
         let state = match is_locked {
             true => LocalNodeState::Locked,
@@ -142,10 +141,7 @@ impl Life {
         );
         let credentials = Credentials::new(board.state.clone(), identity, trust.clone(), connections)?;
         let conditions = inputs.conditions;
-        conditions.set(
-            Source::Startup,
-            startup_conditions(&config, saved.member, repairs),
-        );
+        conditions.set(Source::Startup, startup_conditions(&config, saved.member));
         let raft_numbers = watch::Sender::new(agent::RaftNumbers {
             open: None,
             lost: saved.lost,
@@ -160,6 +156,7 @@ impl Life {
         let node = Arc::new(Node {
             join_key: join_keys.stretched(),
             join_key_text: join_keys.text(),
+            kept_join_key: join_keys.kept(),
             board,
             clock,
             commands: sender,
@@ -297,8 +294,8 @@ impl Life {
     }
 }
 
-/// Mistakes on this board's card, and files of its state folder that were repaired.
-fn startup_conditions(config: &Config, member: bool, repairs: Vec<String>) -> Vec<Condition> {
+/// Mistakes on this board's card.
+fn startup_conditions(config: &Config, member: bool) -> Vec<Condition> {
     let mut mistakes = config.problems.clone();
     if let (Some(cluster), None, false) = (&config.cluster, &config.join_key, member) {
         let text = format!(
@@ -312,8 +309,5 @@ fn startup_conditions(config: &Config, member: bool, repairs: Vec<String>) -> Ve
         Condition::new(ConditionKind::Settings, mistake)
             .advise("correct the board's settings, then restart the board")
     });
-    let repairs = repairs.into_iter().map(|repair| {
-        Condition::new(ConditionKind::StateDamaged, repair).advise("replace the card if this happens again")
-    });
-    mistakes.chain(repairs).collect()
+    mistakes.collect()
 }

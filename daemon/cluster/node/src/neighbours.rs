@@ -17,10 +17,9 @@ use tokio_util::sync::CancellationToken;
 /// Between two looks at what is announced.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Conditions that are announced: they explain why a board is not in its cluster, or were found when it started. Anybody on the LAN can read them.
-const ANNOUNCED: [ConditionKind; 7] = [
+const ANNOUNCED: [ConditionKind; 6] = [
     ConditionKind::OtherCluster,
     ConditionKind::Settings,
-    ConditionKind::StateDamaged,
     ConditionKind::JoinKeyOnCard,
     ConditionKind::JoinKeyMismatch,
     ConditionKind::TwoClusters,
@@ -67,7 +66,9 @@ async fn announce(
             is_seeking: is_seeking(node),
         };
         set(&node.survey.own, Some(own));
-        let of_page = shown.and_then(|page| cluster_name::wanted(node, &announcement, page));
+        let of_page = shown
+            .map(|page| cluster_name::wanted(node, &announcement, page))
+            .unwrap_or_default();
         discovery.answer_to(
             of_page
                 .into_iter()

@@ -41,6 +41,8 @@ pub struct Node {
     pub join_key: watch::Receiver<Option<JoinKey>>,
     /// Its text; goes with `join_key`.
     pub join_key_text: watch::Receiver<Option<Hidden<String>>>,
+    /// The join key of the cluster that this board has joined, whatever its card names now.
+    pub kept_join_key: watch::Receiver<Option<crate::statedir::join_key::KeptJoinKey>>,
     /// Takes what users want of it.
     pub commands: mpsc::Sender<Command>,
 

@@ -2,7 +2,7 @@
 //!
 //! | the card says | the board is in | seen | what is decided |
 //! |---|---|---|---|
-//! | `shop` | `home` | | it stays in home, and says how it comes to shop |
+//! | `shop` | `home` | | it stays in home, and says how to rename home, or to come to shop |
 //! | `home` | `home`, which does not answer | managers of another cluster named home | it stays what it is, and says how it comes to them |
 //! | anything | a cluster that was joined by hand | | a person chose it: nothing to say |
 //! | another join key than `home` has | `home`, as a manager | | it stays, and says how boards come into home |
@@ -87,7 +87,11 @@ fn explain<'a>(
             format!(
                 "the card says cluster = \"{card}\", but this board is in the cluster {cluster} and stays there"
             ),
-            format!("run docker swarm leave --force to make the board join {card}"),
+            format!(
+                "put cluster = \"{cluster}\" back on the card. To rename the cluster, run bramble swarm rename {card}. \
+                 Only to make this board join {card}, a different cluster, run docker swarm leave --force: it loses its \
+                 apps, and with the last manager the cluster's services, secrets and settings are lost"
+            ),
         );
     }
     if has_other_key {

@@ -50,6 +50,7 @@ pub fn gather(node: &Node) -> BoardReport {
             .map(ToString::to_string)
             .collect(),
         cluster: cluster.filter(|name| !name.is_empty()),
+        cluster_title: node.cluster_title().filter(|_| member),
         node_id: member.then(|| node.id()),
         expected: node.config.boards,
         seen: seen(node),

@@ -47,6 +47,7 @@ pub fn publish(simulated: &mut SimulatedCluster, version: &str, window: &str) {
     };
     simulated.reports.release = Some(Arc::new(ReleaseCheck {
         url: URL.to_owned(),
+        via: None,
         at: simulated.now,
         found: Ok(found),
     }));
@@ -208,5 +209,29 @@ fn a_release_whose_trial_failed_on_one_board_is_not_installed() {
 
         pass(simulated, 62, 60);
         assert_eq!(states(simulated), [], "{label}");
+    }
+}
+
+#[test]
+fn an_update_on_the_way_to_the_latest_release_is_continued_outside_the_window() {
+    for to_latest in [true, false] {
+        let simulated = &mut SimulatedCluster::new(3, 1);
+        publish(simulated, "2", "01:00-02:00");
+
+        let spec = UpdateSystem {
+            bundle: BundlePlaces {
+                version: "1".to_owned(),
+                ..BundlePlaces::default()
+            },
+            minutes: 1,
+            to_latest,
+        };
+        let spec = OperationSpec::UpdateSystem(spec);
+        let mut earlier = Operation::new("earlier".into(), spec, Notice::default(), simulated.now);
+        earlier.status.state = Done;
+        simulated.commit(Transaction::new().create(earlier));
+
+        pass(simulated, 10, 1);
+        assert_eq!(states(simulated).contains(&Running), to_latest);
     }
 }

@@ -6,6 +6,7 @@ use crate::Backend;
 use crate::access::updates::{manifest, refused};
 use containers::Cluster as _;
 use management::BundleManifest;
+use management::rollout::catch_up::{self, Search};
 use manager::Manager;
 use model::Node;
 use node::loop_inputs::Inputs;
@@ -24,12 +25,28 @@ pub async fn follow(backend: Arc<Backend>, manager: Manager, mut inputs: Inputs)
         if !manager.leads() {
             continue;
         }
-        let Some((url, board)) = controlapi::polls::release(&manager.seen()) else {
+        if let Err(error) = Box::pin(manager.record_release_obstacle()).await {
+            tracing::debug!(%error, "storing the obstacle to new releases failed");
+        }
+
+        let seen = manager.seen();
+        let Some((latest, board)) = controlapi::polls::release(&seen) else {
             continue;
         };
-        let found = timeout(ANSWER_TIMEOUT, Box::pin(ask(&backend, &board, &url))).await;
-        let silent = |_| Err(format!("{} does not answer", board.description.hostname));
-        manager.report_release_check(url, found.unwrap_or_else(silent));
+        let boards = controlapi::release_obstacle::boards(&seen);
+        drop(seen);
+
+        let mut answers = Vec::new();
+        let next = loop {
+            let url = match catch_up::search(&latest, &boards, &answers) {
+                Search::Ask(url) => url,
+                Search::Done(next) => break next,
+            };
+            let found = timeout(ANSWER_TIMEOUT, Box::pin(ask(&backend, &board, &url))).await;
+            let silent = |_| Err(format!("{} does not answer", board.description.hostname));
+            answers.push(found.unwrap_or_else(silent));
+        };
+        manager.report_release_check(latest, next);
     }
 }
 

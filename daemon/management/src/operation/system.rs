@@ -17,6 +17,9 @@ pub struct UpdateSystem {
     pub bundle: BundlePlaces,
     /// The minutes that each step may take on one board.
     pub minutes: u64,
+    /// True if the bundle is a step on the way to the latest release, with which the managers then continue.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub to_latest: bool,
 }
 
 /// A bundle, and where a board gets it.
@@ -117,8 +120,10 @@ pub struct BundleManifest {
 /// The last look for a new release. Never stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReleaseCheck {
-    /// The URL that was asked.
+    /// The URL of the latest release.
     pub url: String,
+    /// The URL of `found`, if that is a release on the way to the latest one.
+    pub via: Option<String>,
     /// The time of the answer.
     pub at: Timestamp,
     /// The bundle there, whose signature a board has verified; or why there is none.

@@ -7,6 +7,7 @@
 //! The mark is a node label, so that another run can finish what this run started. Workers go first, then managers, the leader last. At
 //! most one board is down at a time, and the first failure stops the update.
 
+pub mod catch_up;
 mod releases;
 
 pub use releases::{ReleasePolicy, TriedRelease, is_newer, newer_release};

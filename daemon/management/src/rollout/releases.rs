@@ -69,11 +69,15 @@ pub fn newer_release<'a, 'n>(
     nodes: impl Iterator<Item = &'n Node>,
 ) -> Option<&'a str> {
     let found = check.found.as_ref().ok()?.version.as_deref()?;
-    let running: Vec<&String> = nodes
-        .filter_map(|node| node.description.engine_label(SYSTEM_LABEL))
-        .collect();
+    let running = nodes.filter_map(|node| node.description.engine_label(SYSTEM_LABEL));
+    is_upgrade(found, running.map(String::as_str)).then_some(found)
+}
+
+/// True if a version is newer than a running one, and older than none.
+pub(super) fn is_upgrade<'a>(found: &str, running: impl Iterator<Item = &'a str>) -> bool {
+    let running: Vec<&str> = running.collect();
     let is_due = running.iter().any(|version| is_newer(found, version));
-    (is_due && !running.iter().any(|version| is_newer(version, found))).then_some(found)
+    is_due && !running.iter().any(|version| is_newer(version, found))
 }
 
 /// True if a version is known to be newer than another. `1.2.0-rc1` is before `1.2.0`, and that before its rebuild `1.2.0.20270104`.

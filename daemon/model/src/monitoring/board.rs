@@ -22,6 +22,8 @@ pub struct BoardReport {
     pub state: BoardState,
     /// The name of the cluster that it is in or looks for; absent if there is none.
     pub cluster: Option<String>,
+    /// The name that the owner has given that cluster since, if any.
+    pub cluster_title: Option<String>,
     /// Its node id, of a member.
     #[serde(rename = "NodeID")]
     pub node_id: Option<String>,

@@ -13,7 +13,7 @@ pub mod backup;
 pub mod login;
 mod values;
 
-pub use values::{HostName, PublicUrl, TimeZoneName, Value};
+pub use values::{ClusterName, HostName, PublicUrl, TimeZoneName, Value};
 
 use crate::errdefs::Error;
 use crate::household::ChosenApps;
@@ -47,6 +47,8 @@ macro_rules! table {
 use table;
 
 table! {
+    /// The cluster's name on its pages and on the LAN, beside the name by which boards join.
+    NAME: ClusterName = "bramble.name", Boards;
     /// Workers on which docker commands work for the whole cluster.
     TRUSTED_WORKERS: TrustedWorkers = "bramble.trusted_workers", Users;
     /// The driver of volumes for which none is named.

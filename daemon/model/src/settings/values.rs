@@ -37,6 +37,7 @@ values! {
     Ipv4Addr: "an IPv4 address such as 192.168.1.1", standard;
     AddressList: "at most 64 addresses or subnets, such as 192.168.1.5,10.8.0.0/24", address_list;
     HostName: "a host name or an IPv4 address without a port, such as vpn.example.org", host_name;
+    ClusterName: "up to 63 letters, digits and inner hyphens, such as our-home", cluster_name;
     Timestamp: "a time such as 2026-12-24T03:00:00Z", standard;
     AppUpdateMode: AppUpdateMode::ALLOWED, AppUpdateMode::parse;
     ChosenApps: ChosenApps::ALLOWED, ChosenApps::from_label;
@@ -67,6 +68,26 @@ fn host_name(text: &str) -> Option<HostName> {
 }
 
 impl fmt::Display for HostName {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.0)
+    }
+}
+
+/// A name in lower case that can stand before `.local`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterName(pub String);
+
+fn cluster_name(text: &str) -> Option<ClusterName> {
+    let is_plain = text
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+    let has_outer_hyphen = text.starts_with('-') || text.ends_with('-');
+
+    let is_valid = is_plain && !has_outer_hyphen && (1..=63).contains(&text.len());
+    is_valid.then(|| ClusterName(text.to_ascii_lowercase()))
+}
+
+impl fmt::Display for ClusterName {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&self.0)
     }

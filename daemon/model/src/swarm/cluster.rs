@@ -37,6 +37,10 @@ pub struct Cluster {
     /// True once a user removed the routing mesh's network: from then on there is one if users make one.
     #[serde(rename = "BrambleMeshByHand", skip_serializing_if = "std::ops::Not::not")]
     pub mesh_by_hand: bool,
+    /// The time since which an obstacle keeps the cluster from new releases. A manager of an earlier release
+    /// drops it, which only delays the warning.
+    #[serde(rename = "BrambleReleaseBlockedSince")]
+    pub release_blocked_since: Option<Timestamp>,
     /// Only in `GET /swarm`, filled in from the keys.
     pub join_tokens: Option<JoinTokens>,
     /// Keys that no API answer shows: see [`Cluster::public`].

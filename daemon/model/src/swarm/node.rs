@@ -7,10 +7,20 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
-/// The node label of a board that `bramble update` has drained: its availability before. Local volumes stay on such a board.
+/// The node label of a board that is drained for an update or a restart: its availability before. Local volumes stay on such a board.
 pub const UPDATING: &str = "bramble.updating";
 /// The most names in [`NodeDescription::volumes`].
 pub const MAX_DESCRIBED_VOLUMES: usize = 256;
+
+const MAX_FORMER_NAMES: usize = 8;
+
+/// True of a name that a board can have: a DNS label.
+pub fn is_board_name(name: &str) -> bool {
+    (1..=63).contains(&name.len())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+        && !name.starts_with('-')
+        && !name.ends_with('-')
+}
 
 /// A board in the cluster.
 #[skip_serializing_none]
@@ -40,13 +50,46 @@ pub struct Node {
     /// The time since which it has the LAN that is in its description.
     #[serde(rename = "BrambleLanSince")]
     pub lan_since: Option<Timestamp>,
+    /// The last subnets that it has left, oldest first. They only serve a warning, so a manager may drop them.
+    #[serde(rename = "BrambleFormerSubnets", skip_serializing_if = "Vec::is_empty")]
+    pub former_subnets: Vec<String>,
     /// The version since which its spec is as it is; written by `state` when a transaction is applied. Absent of nodes whose spec
     /// was last changed under an older release.
     #[serde(rename = "BrambleSpecVersion")]
     pub spec_version: Option<Version>,
+    /// The host names that it had before, oldest first. They still name it, until another board takes one.
+    #[serde(rename = "BrambleFormerNames", skip_serializing_if = "Vec::is_empty")]
+    pub former_names: Vec<String>,
 }
 
 impl Node {
+    /// True if this is its host name, or one that it had before.
+    pub fn is_called(&self, name: &str) -> bool {
+        let mut names = self.former_names.iter().chain([&self.description.hostname]);
+        names.any(|own| own.eq_ignore_ascii_case(name))
+    }
+
+    /// Remembers the host name that it had before its present description.
+    pub fn note_former_name(&mut self, name: &str) {
+        if !name.is_empty() && !self.is_called(name) {
+            self.former_names.push(name.to_owned());
+        }
+
+        let own = &self.description.hostname;
+        self.former_names
+            .retain(|former| !former.eq_ignore_ascii_case(own));
+        let surplus = self.former_names.len().saturating_sub(MAX_FORMER_NAMES);
+        self.former_names.drain(..surplus);
+    }
+
+    /// True if it may be the board of an older node, with a new card: it has that node's name or machine.
+    pub fn succeeds(&self, old: &Self) -> bool {
+        let (own, other) = (&self.description, &old.description);
+        let has_same_name = !own.hostname.is_empty() && own.hostname == other.hostname;
+        let has_same_machine = own.machine.is_some() && own.machine == other.machine;
+        self.meta.created_at > old.meta.created_at && (has_same_name || has_same_machine)
+    }
+
     /// True if its system is Bramble's image.
     pub fn runs_image(&self) -> bool {
         let mut labels = self.description.engine.labels.iter();
@@ -56,7 +99,11 @@ impl Node {
     /// The board that a person means by a name or an id. A card that was written anew is another node with the name of the one before, which is
     /// down. Only the leader knows that: elsewhere the newest one counts.
     pub fn named<'a>(nodes: &'a [Self], wanted: &str) -> Option<&'a Self> {
-        let is_meant = |node: &&Self| node.description.hostname == wanted || node.id.as_str() == wanted;
+        let is_meant = |node: &&Self| {
+            node.description.hostname == wanted
+                || node.id.as_str() == wanted
+                || node.former_names.iter().any(|former| former == wanted)
+        };
         let meant = nodes.iter().filter(is_meant);
         meant.min_by_key(|node| {
             (
@@ -142,6 +189,9 @@ pub struct NodeDescription {
     /// The certificate authority that it trusts.
     #[serde(rename = "TLSInfo")]
     pub tls_info: Option<TlsInfo>,
+    /// The serial number of the machine that its card is in, or what stands in for one.
+    #[serde(rename = "BrambleMachine")]
+    pub machine: Option<String>,
     /// Devices that tasks may ask for, as paths.
     #[serde(rename = "BrambleDevices")]
     pub devices: Option<Vec<String>>,

@@ -1,4 +1,4 @@
-//! A standby's takeover from the only manager: whether it is possible, and what it would cost.
+//! A takeover by a standby, or by a manager without a quorum: whether it is possible, and what it would cost.
 
 use crate::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -12,8 +12,10 @@ use serde_with::skip_serializing_none;
 pub struct TakeoverStatus {
     /// True if this board has a complete copy of the store.
     pub standby: bool,
-    /// The manager's host name; empty unless this board is a standby.
+    /// The host name of a standby's manager, or the names in `missing` as a phrase.
     pub manager: String,
+    /// On a manager without a quorum: the host names of the managers that do not answer.
+    pub missing: Vec<String>,
     /// The time of the manager's last message; absent if there was none since this board's daemon started.
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub last_contact: Option<Timestamp>,
@@ -32,6 +34,13 @@ pub struct TakeoverStatus {
 impl TakeoverStatus {
     /// What the user has to confirm, as no board can check it.
     pub fn pledge(&self) -> String {
+        if !self.missing.is_empty() {
+            return format!(
+                "{} must be switched off. Boards that are only cut off from this one keep running their apps, \
+                 and the cluster later drops all that they have done meanwhile.",
+                self.manager
+            );
+        }
         format!(
             "{0} must be switched off. If {0} is only cut off from this board, it keeps running, and the cluster drops all that {0} \
              has done since the last contact.",

@@ -70,7 +70,7 @@ impl Page {
             self.row("Password", password);
         }
         let Some(report) = &view.report else { return };
-        if let Some(cluster) = &report.cluster {
+        if let Some(cluster) = report.cluster_title.as_ref().or(report.cluster.as_ref()) {
             self.row("Cluster", &format!("{cluster}{}", counts(report)));
         }
         if !report.seen.is_empty() {

@@ -121,6 +121,9 @@ pub(crate) async fn run(arguments: &Update) -> anyhow::Result<()> {
         println!("{sentence}");
     }
     println!("all {other}boards run {}", plan.version);
+    if matches!(source, Source::OnTheWay(_)) {
+        println!("The managers continue with the next release: see bramble operation ls");
+    }
     Ok(())
 }
 

@@ -1,15 +1,15 @@
 //! Actions on boards.
 
-use super::{Context, new_board, path};
+use super::{Context, new_board, operation, path};
 use crate::form::{Fields, Reply};
 use crate::place::link;
 use crate::refusal::{Refusal, at, by_reason, of_workflow};
 use crate::removal;
 use client::ApiClient;
-use management::api;
+use management::{BoardAction, OperationSpec, api};
 use model::errdefs::{Error, Reason};
 use model::settings::{TIME_ZONE, TimeZoneName, Value as _};
-use model::{AccessRole, Availability, ClusterSpec, Hidden, NodeSpec, WifiSettings};
+use model::{AccessRole, Availability, ClusterSpec, Hidden, Node, NodeSpec, Protocol, WifiSettings};
 use workflows::shutdown::Shutdown;
 
 pub(super) async fn on_board(context: &Context, id: &str, form: &Fields) -> Result<Reply, Refusal> {
@@ -19,9 +19,31 @@ pub(super) async fn on_board(context: &Context, id: &str, form: &Fields) -> Resu
             engine.call(api::blink(id)).await?;
             "Its light blinks for 30 seconds."
         }
-        "restart" => {
+        "restart" if !has_operations(engine, &path).await => {
             engine.call(api::restart(id)).await?;
             "The board is restarting. Meanwhile, its services run on other boards if possible."
+        }
+        "repair" => {
+            engine.call(api::repair_board(id)).await?;
+            "The board is repaired, and fetches its images again."
+        }
+        "restart" => return Ok(operation::start(context, BoardAction::Restart.on(&id.into())).await?),
+        "switch-off" => return Ok(operation::start(context, BoardAction::SwitchOff.on(&id.into())).await?),
+        "rename" => {
+            let spec = BoardAction::Rename(form.required("name")?.to_owned()).on(&id.into());
+            return operation::start(context, spec).await.map_err(at("name"));
+        }
+        "leave" => {
+            let spec = serde_json::from_str(form.raw("operation")).ok();
+            let spec = spec
+                .filter(|spec| matches!(spec, OperationSpec::Board(change) if change.node.as_str() == id));
+            let spec = spec.ok_or_else(|| Error::invalid("The plan is missing. Load the page again."))?;
+            return Ok(operation::start(context, spec).await?);
+        }
+        "reset" => {
+            engine.call(api::reset_board(id)).await?;
+            let message = "The board is being reset. It then joins as a board with a new card.";
+            return Ok(Reply::Go(message.to_owned(), link(&["boards"])));
         }
         "wifi" => {
             let wifi = WifiSettings {
@@ -54,6 +76,17 @@ pub(super) async fn on_board(context: &Context, id: &str, form: &Fields) -> Resu
     Ok(message.into())
 }
 
+/// True if the leader can restart this board by an operation: the board runs the image, and no board has an older release.
+async fn has_operations(engine: &ApiClient, path: &str) -> bool {
+    let runs_image = engine.get::<Node>(path).await.is_ok_and(|node| node.runs_image());
+    let is_current = |node: &Node| node.protocol() >= Protocol::V5 && !node.description.is_on_trial();
+    runs_image
+        && engine
+            .get::<Vec<Node>>("/nodes")
+            .await
+            .is_ok_and(|nodes| nodes.iter().all(is_current))
+}
+
 async fn set_availability(engine: &ApiClient, path: &str, availability: Availability) -> Result<(), Error> {
     engine
         .change(path, |spec: &mut NodeSpec| spec.availability = availability)
@@ -64,6 +97,7 @@ pub(super) async fn on_cluster(context: &Context, form: &Fields) -> Result<Reply
     match form.act() {
         "join-key" | "card" => new_board::download(context, form).await,
         "shut-down" => shut_down(context).await,
+        "cluster-name" => super::settings::rename_cluster(context, form).await,
         "time-zone" => {
             let invalid = || at("zone")(Error::invalid("Enter a time zone such as Europe/Berlin."));
             let zone = form

@@ -1,4 +1,4 @@
-//! Actions on secrets, registry logins, certificates of routes, and client certificates.
+//! Actions on the cluster's name, secrets, registry logins, certificates of routes, and client certificates.
 
 use super::Context;
 use crate::form::{Fields, Reply};
@@ -11,8 +11,19 @@ use management::api;
 use model::AccessRole;
 use model::errdefs::{Error, Reason};
 use model::settings::login::RegistryLogin;
+use model::settings::{ClusterName, NAME, Value as _};
 use serde_json::{Value, json};
 use workflows::context::{Wanted, file_name, issue};
+
+pub(super) async fn rename_cluster(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    let invalid = || at("name")(Error::invalid(format!("Enter {}.", ClusterName::ALLOWED)));
+    let name = ClusterName::parse(form.required("name")?).ok_or_else(invalid)?;
+
+    let set = |spec: &mut model::ClusterSpec| NAME.set(spec, Some(name.clone()));
+    let changed = context.engine.change("/swarm", set).await;
+    changed.map_err(|error| mistake(error, Some("name")))?;
+    Ok(format!("The cluster is now {name}.local.").into())
+}
 
 pub(super) async fn on_secrets(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;

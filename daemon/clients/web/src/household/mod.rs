@@ -124,7 +124,7 @@ impl Household {
         let routing = self.routing();
         let is_own = |host: &str| {
             let (label, domain) = host.split_once('.').unwrap_or((host, "local"));
-            let is_named = [&self.page.name, &self.hostname]
+            let is_named = [&self.page.name(), &self.page.name_on_card, &self.hostname]
                 .iter()
                 .any(|name| name.eq_ignore_ascii_case(label));
             is_named && PRIVATE_DOMAINS.contains(&domain)
@@ -180,7 +180,7 @@ async fn show(State((household, listener)): Served, headers: HeaderMap) -> Respo
         Listener::Admin => Some("/".to_owned()),
     };
     let page = tiles::page(
-        &household.page.name,
+        &household.page.name(),
         &routing,
         &household.sources.faces.borrow(),
         &host,
@@ -191,7 +191,7 @@ async fn show(State((household, listener)): Served, headers: HeaderMap) -> Respo
 }
 
 async fn manifest(State((household, _)): Served) -> Response {
-    let text = tiles::manifest(&household.page.name).to_string();
+    let text = tiles::manifest(&household.page.name()).to_string();
     ([(header::CONTENT_TYPE, "application/manifest+json")], text).into_response()
 }
 

@@ -159,7 +159,14 @@ fn log(view: &View<'_>, app: &App<'_>, id: Option<&str>) -> Option<Markup> {
     let boards = serde_json::Value::Object(boards.filter(|_| is_spread).collect()).to_string();
     Some(html! {
         @if members.len() > 1 { div.chips { (tabs("Services", &["apps", app.name, "log"], &members, &chosen.row.id)) } }
-        div.log id={ "log-" (chosen.row.id) } data-log={ "/logs" (chosen.object.path()) } data-name=(chosen.row.name) data-boards=(boards) data-own {
+        (log_of(&chosen.row.id, &chosen.object.path(), &chosen.row.name, &boards))
+    })
+}
+
+/// The log of the object at `path` in the API. `boards`: JSON with the names to show for nodes' IDs.
+pub(super) fn log_of(id: &str, path: &str, name: &str, boards: &str) -> Markup {
+    html! {
+        div.log id={ "log-" (id) } data-log={ "/logs" (path) } data-name=(name) data-boards=(boards) data-own {
             div.line {
                 label { "Search the last lines" input type="search" autocapitalize="none"; }
                 button type="button" { "Download" }
@@ -167,7 +174,7 @@ fn log(view: &View<'_>, app: &App<'_>, id: Option<&str>) -> Option<Markup> {
             // Screen readers must not announce every log line.
             pre tabindex="0" role="log" aria-live="off" aria-label="Log" {}
         }
-    })
+    }
 }
 
 fn shell(view: &View<'_>, app: &App<'_>, container: &str) -> Markup {

@@ -2,7 +2,7 @@
 
 use super::forms::{Target, input};
 use super::parts::{self, count, fact, fold, head};
-use super::{computer, conditions, graph, new_board, usage};
+use super::{computer, conditions, departure, graph, new_board, usage};
 use crate::app::App;
 use crate::boards::{Board, Gauge, Level};
 use crate::cluster::ClusterState;
@@ -17,7 +17,13 @@ use model::usage_history::{Period, SeriesKind};
 use model::{Availability, Node, NodeState, Notice, SubjectKind, TakeoverStatus};
 
 pub(super) const ABOVE: Option<(&str, &str)> = Some(("#/boards", "Boards"));
-const DRAINED: &str = "Its services move to other boards, with their volumes. Services that can only run here stop until it runs services again.";
+const DRAINED: &str = "Its running services move to other boards, with their volumes. Services that can only run here stop, and the data of \
+     stopped apps stays. To unplug the board for good, retire it instead.";
+
+const RESTARTED: &str =
+    "Its services without data move to other boards first. The others stop for a minute or two.";
+const SWITCHED_OFF: &str =
+    "Its services without data move to other boards first. The others stop until you reconnect its power.";
 
 /// All boards by name; only this one while the cluster is unreachable.
 pub(super) fn all(state: &ClusterState) -> Vec<Board> {
@@ -39,6 +45,8 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], rest: &[&str]) -> Option<
         ["takeover"] if view.is_admin() => takeover(view),
         ["usage"] => usage::place(view),
         [id] => board(view, apps, node(id)?, Period::Day),
+        [id, "leave", rest @ ..] if view.is_admin() => departure::place(view, node(id)?, rest),
+        [id, "reset"] if view.is_admin() => departure::reset(view, node(id)?),
         [id, period] => board(view, apps, node(id)?, period.parse().ok()?),
         _ => return None,
     })
@@ -134,6 +142,15 @@ fn board(view: &View<'_>, apps: &[App<'_>], node: &Node, period: Period) -> Mark
         .iter()
         .filter(|app| app.boards(view.state).contains(&board.name.as_str()));
     let here: Vec<&str> = here.map(|app| app.name).collect();
+    let volumes = view.call(api::local_volumes()).unwrap_or_default();
+    let has_data =
+        |volume: &&model::LocalVolume| volume.copy_on(&node.id).is_some_and(model::LocalCopy::has_data);
+    let volumes: Vec<&str> = volumes
+        .iter()
+        .filter(has_data)
+        .filter(|volume| !volume.is_folder())
+        .map(|volume| volume.name.as_str())
+        .collect();
     let cores = node
         .description
         .resources
@@ -147,6 +164,7 @@ fn board(view: &View<'_>, apps: &[App<'_>], node: &Node, period: Period) -> Mark
             dl.facts {
                 (fact("Board", &board.about.join(" · ")))
                 @if !here.is_empty() { div { dt { "Apps" } dd.ports { @for name in here { a href=(link(&["apps", name])) { (view.title(name)) } } } } }
+                @if !volumes.is_empty() { div { dt { "Data" } dd.ports { @for name in volumes { a href=(link(&["storage", name])) { (view.volume_name(name)) } } } } }
                 @if let Some(cores) = cores { (fact("Processor", &count(cores, "core"))) }
                 @for gauge in board.gauges.iter().filter(|gauge| !gauge.amount.is_empty()) { (fact(gauge.name, &format!("{} used", gauge.amount))) }
                 @if let Some(address) = &node.status.addr { (fact("Address", address)) }
@@ -166,6 +184,11 @@ fn actions(view: &View<'_>, node: &Node, board: &Board) -> Markup {
     let is_lost = node.status.state == NodeState::Down && board.level == Level::Bad;
     let to = format!("/act/nodes/{}", node.id);
     let target = Target(&to, &[]);
+    let name = input("Name", "name")
+        .value(&board.name)
+        .required()
+        .hint("Letters, digits and hyphens. Its apps and backups stay as they are.");
+
     html! {
         @if !is_lost { (target.buttons("blink", &[("blink", "Blink its light")])) }
         @if !is_lost && node.runs_image() { (fold("wifi", "Wi-Fi …", target.fields("wifi-form", wifi(), ("wifi", "Save")))) }
@@ -175,9 +198,16 @@ fn actions(view: &View<'_>, node: &Node, board: &Board) -> Markup {
             (target.buttons("activate", &[("activate", "Let it run services again")]))
         }
         @if is_lost {
+            div.buttons { a.button href=(departure::address(node.id.as_str())) { "Replace …" } }
             (super::lost::removal(view, "remove", node.id.as_str(), &board.name))
         } @else {
-            (target.confirm("restart", "The board will be offline for a minute or two.", ("restart", &format!("Restart {}", board.name))))
+            (fold("rename", "Rename …", target.line("rename-form", &name, ("rename", "Rename"))))
+            (target.confirm("restart", RESTARTED, ("restart", &format!("Restart {}", board.name))))
+            @if node.runs_image() { (target.confirm("switch-off", SWITCHED_OFF, ("switch-off", &format!("Switch {} off", board.name)))) }
+            div.buttons {
+                a.button href=(departure::address(node.id.as_str())) { "Retire or replace …" }
+                a.button href=(link(&["boards", node.id.as_str(), "reset"])) { "Reset …" }
+            }
         }
     }
 }
@@ -200,13 +230,14 @@ fn takeover(view: &View<'_>) -> Markup {
                 @let fields = html! {
                     p { "This board continues as the manager, in place of " (status.manager) "." }
                     @if !status.left_behind.is_empty() {
-                        p.note { "Only " (status.manager) " has " (view.say(&Notice::join(status.left_behind.iter().map(|name| Notice::volume(name)), ", "))) ". Their services wait for it." }
+                        p.note { "Only on " (status.manager) ": " (view.say(&Notice::join(status.left_behind.iter().map(|name| Notice::volume(name)), ", "))) ". Their services wait." }
                     }
                     // The field exists only with the text that it confirms.
                     @if !status.outdated.is_empty() {
                         label.tick { input type="checkbox" name="outdated" required; (status.outdated.join(" ")) " I accept that." }
                     }
-                    label.tick #pledge { input type="checkbox" required; (status.pledge()) " It is switched off." }
+                    label.tick #pledge { input type="checkbox" required; (status.pledge()) @if status.missing.len() > 1 { " They are switched off." } @else { " It is switched off." } }
+                    @if !status.missing.is_empty() { p.quiet { "Afterwards, replace each missing board under Boards. Its apps then continue from their backups." } }
                 };
                 (Target("/act/boards", &[]).question("takeover", fields, ("take-over", "Take over")))
             }

@@ -12,9 +12,11 @@ mod apps;
 mod backups;
 mod boards;
 mod catalog;
+mod cluster_name;
 mod computer;
 mod conditions;
 pub(crate) mod deletion;
+mod departure;
 pub(crate) mod devices;
 mod difference;
 mod discard;
@@ -106,6 +108,9 @@ pub(crate) fn place(view: &View<'_>, address: &str, update: Option<&Progress>) -
     let apps = crate::app::all(view.state, view.host, view.now);
     let content = match (section, rest) {
         ("apps", []) => Some(apps::list(view, &apps)),
+        ("apps", [name, "log", rest @ ..]) if view.state.silence.is_some() => {
+            Some(no_quorum::log(view, name, rest.first().copied()))
+        }
         ("apps", [name, rest @ ..]) => {
             app::place(view, apps.iter().find(|app| app.name == *name), name, rest)
         }
@@ -153,7 +158,7 @@ fn header(view: &View<'_>, apps: &[App<'_>]) -> Markup {
     html! {
         header.top {
             img src="/icon.svg" alt="";
-            b { (state.own.cluster.as_deref().unwrap_or(&state.own.name)) }
+            b { (state.own.cluster_title.as_ref().or(state.own.cluster.as_ref()).unwrap_or(&state.own.name)) }
             (summary::summary(state.silence.is_some(), summary::concern(view, apps), state.nodes.len()))
             @if !view.is_admin() { span.quiet { "Role: " (view.role) } }
             button.plain type="button" data-act="sign-out" { "Sign out" }
@@ -221,6 +226,7 @@ fn settings(view: &View<'_>, tab: &str) -> Option<Markup> {
         (parts::head("Settings", None, html! {}))
         (parts::tabs("Settings", &["settings"], &tabs.collect::<Vec<_>>(), tab))
         (content)
+        @if tab == "addresses" && view.is_admin() { (cluster_name::form(view)) }
     })
 }
 

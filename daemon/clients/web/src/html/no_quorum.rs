@@ -1,8 +1,10 @@
-//! The cluster without a quorum: the boards that are off, and the apps as they were last known.
+//! The cluster without a quorum: the boards that are off, the apps as they were last known, and this board's logs.
 
 use super::icon;
-use super::parts::section;
+use super::parts::{head, section, tabs};
 use crate::addresses;
+use crate::lookups::Query;
+use crate::place::link;
 use crate::rows::Port;
 use crate::view::{View, unavailable};
 use management::api;
@@ -18,7 +20,10 @@ pub(super) fn note(view: &View<'_>) -> Markup {
         .iter()
         .filter(|seen| seen.role == "manager" && seen.cluster == own.cluster);
     match view.call(api::last_known()) {
-        Ok(known) if known.needed > 0 => html! { p.note.bad #no-quorum data-missing { (sentence(&known)) } },
+        Ok(known) if known.needed > 0 => html! {
+            p.note.bad #no-quorum data-missing { (known.diagnosis()) }
+            @if view.is_admin() { (way_on(view, &known)) }
+        },
         _ => html! {
             (unavailable(&format!("The cluster is unreachable. {silence}")))
             @for seen in managers.take(1) {
@@ -28,19 +33,44 @@ pub(super) fn note(view: &View<'_>) -> Markup {
     }
 }
 
-fn sentence(known: &LastKnown) -> String {
-    let (boards, verb, which) = match (known.missing.split_last(), known.needed) {
-        (Some((last, others @ [_, ..])), needed) => {
-            let which = if needed == 1 {
-                "one of them".to_owned()
-            } else {
-                format!("{needed} of them")
-            };
-            (format!("{} and {last}", others.join(", ")), "do", which)
+/// What to do if the missing boards never return.
+fn way_on(view: &View<'_>, known: &LastKnown) -> Markup {
+    html! {
+        p #way-on {
+            @if known.answering.contains(&view.state.own.name) {
+                a.button href="#/boards/takeover" { "Continue without " (known.missing_names()) " …" }
+            } @else if let Some(manager) = known.answering.first() {
+                "If boards are gone for good, continue on the page of " (manager) "."
+            } @else {
+                "If all of them are gone for good, restore the cluster from a backup."
+            }
         }
-        _ => (known.missing.concat(), "does", "it".to_owned()),
+    }
+}
+
+/// The log of one of an app's containers on this board; by default that of the newest.
+pub(super) fn log(view: &View<'_>, app: &str, id: Option<&str>) -> Markup {
+    let containers: Vec<serde_json::Value> = match view.get(Query::api(apps::CONTAINERS_HERE)) {
+        Ok(containers) => containers,
+        Err(note) => return note,
     };
-    format!("{boards} {verb} not answer. Switch {which} on: until then, nothing can be changed.")
+    let programs = apps::programs_here(&containers, app, &[]);
+    let all = programs
+        .iter()
+        .filter_map(|one| Some((one.container.as_deref()?, one.name.as_str())));
+    let all: Vec<(&str, &str)> = all.collect();
+    let chosen = all.iter().find(|(one, _)| Some(*one) == id).or(all.first());
+
+    html! {
+        (head(view.title(app), Some(("#/apps", "Apps")), html! {}))
+        (note(view))
+        @if let Some((id, name)) = chosen {
+            @if all.len() > 1 { div.chips { (tabs("Containers", &["apps", app, "log"], &all, id)) } }
+            (super::app::log_of(id, &format!("/containers/{id}"), name, "{}"))
+        } @else {
+            p.none { "This board has no container of this app. Open the page of the app's board." }
+        }
+    }
 }
 
 pub(super) fn last_apps(view: &View<'_>) -> Markup {
@@ -73,30 +103,7 @@ fn card(view: &View<'_>, app: &KnownApp, missing: &[String]) -> Markup {
                 @if app.boards.is_empty() { "Stopped" } @else { "On " (app.boards.join(", ")) @if is_off { ", offline" } }
             }
             @if let Some(url) = url.filter(|_| !is_off) { (super::apps::open_link(view.title(&app.name), &url)) }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_sentence_names_the_boards_and_how_many_are_needed() {
-        for (missing, needed, start) in [
-            ("a", 1, "a does not answer. Switch it on"),
-            ("a b", 1, "a and b do not answer. Switch one of them on"),
-            ("a b c d", 2, "a, b, c and d do not answer. Switch 2 of them on"),
-        ] {
-            let missing = missing.split(' ').map(str::to_owned).collect();
-            assert!(
-                sentence(&LastKnown {
-                    missing,
-                    needed,
-                    apps: Vec::new()
-                })
-                .starts_with(start)
-            );
+            @if app.boards.contains(&view.state.own.name) { a href=(link(&["apps", &app.name, "log"])) { "Log" } }
         }
     }
 }

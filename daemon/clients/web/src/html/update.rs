@@ -16,7 +16,7 @@ pub(crate) fn place(view: &View<'_>, own: Option<&Progress>) -> Markup {
     let release = conditions.find(|one| {
         matches!(
             one.kind,
-            ConditionKind::ReleaseAvailable | ConditionKind::ReleaseFailed
+            ConditionKind::ReleaseAvailable | ConditionKind::ReleaseFailed | ConditionKind::ReleaseBlocked
         )
     });
     let is_under_way = last.is_some_and(|last| last.ended.is_none());

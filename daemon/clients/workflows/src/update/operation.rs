@@ -43,7 +43,7 @@ pub(super) async fn start(
         ..BundlePlaces::default()
     };
     match &rollout.source {
-        Source::Url(url) => bundle.url = Some(url.clone()),
+        Source::Url(url) | Source::OnTheWay(url) => bundle.url = Some(url.clone()),
         Source::File(_) => bundle.holders.push(
             upload(api_client, rollout, follower)
                 .await
@@ -51,7 +51,11 @@ pub(super) async fn start(
         ),
     }
     let (id, minutes) = (OperationId::generate(&mut rand::rng()), rollout.minutes);
-    let spec = OperationSpec::UpdateSystem(UpdateSystem { bundle, minutes });
+    let spec = OperationSpec::UpdateSystem(UpdateSystem {
+        bundle,
+        minutes,
+        to_latest: matches!(rollout.source, Source::OnTheWay(_)),
+    });
     let started = retry(
         || api_client.call(api::start_operation(id.as_str(), &spec)),
         |error| follower.note(&format!("waiting for the cluster: {error}")),

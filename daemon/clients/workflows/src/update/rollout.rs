@@ -18,6 +18,9 @@ use std::time::Duration;
 /// How often the cluster is polled.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
+const ON_THE_WAY: &str = "The boards can't install the latest release directly, so this version comes first. The \
+    managers then continue with the following releases by themselves.";
+
 /// A rolling update in progress. It can be saved, and resumed in another process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Rollout {
@@ -106,7 +109,7 @@ impl Rollout {
         }
         let boards = cluster.in_update_order().into_iter();
         let boards = boards.filter(|board| board.is_due(&manifest.version));
-        let plan = Plan {
+        let mut plan = Plan {
             version: manifest.version.clone(),
             compatible: manifest.compatible.clone(),
             boards: boards.map(|board| (board.name.clone(), version(board))).collect(),
@@ -114,6 +117,10 @@ impl Rollout {
             warnings: warnings(api_client, &cluster, is_operation).await?,
             skipped: skipped(&cluster),
         };
+        if matches!(source, Source::OnTheWay(_)) {
+            plan.warnings.push(ON_THE_WAY.to_owned());
+        }
+
         let rollout = Self {
             source,
             manifest,

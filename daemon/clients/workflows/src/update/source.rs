@@ -14,6 +14,8 @@ pub enum Source {
     File(PathBuf),
     /// The URL at which boards reach it.
     Url(String),
+    /// The URL of a release on the way to the latest one, with which the managers then continue.
+    OnTheWay(String),
 }
 
 impl Source {
@@ -25,7 +27,7 @@ impl Source {
     pub(super) async fn manifest(&self, api_client: &ApiClient) -> anyhow::Result<Manifest> {
         let url = match self {
             Self::File(path) => return manifest::read(path),
-            Self::Url(url) => url,
+            Self::Url(url) | Self::OnTheWay(url) => url,
         };
         let found = api_client.call(api::bundle_manifest(url)).await?;
         let version = found.version.filter(|version| !version.is_empty());
@@ -48,7 +50,7 @@ impl Source {
     ) -> anyhow::Result<(api::Call<serde_json::Value>, Upload)> {
         let call = match self {
             Self::File(_) => api::install_bundle(board, None, None),
-            Self::Url(url) => api::install_bundle(board, Some(url), Some(version)),
+            Self::Url(url) | Self::OnTheWay(url) => api::install_bundle(board, Some(url), Some(version)),
         };
         Ok((call, self.upload(sent).await?))
     }
@@ -70,7 +72,7 @@ impl std::fmt::Display for Source {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::File(path) => write!(f, "{}", path.display()),
-            Self::Url(url) => f.write_str(url),
+            Self::Url(url) | Self::OnTheWay(url) => f.write_str(url),
         }
     }
 }

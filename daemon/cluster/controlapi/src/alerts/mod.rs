@@ -38,7 +38,10 @@ pub fn stored(view: &View) -> Option<&Alerting> {
 pub fn spec(view: &View) -> AlertSpec {
     let mut spec = stored(view).map(|stored| stored.spec.clone()).unwrap_or_default();
     if spec.name.is_empty() {
-        let name = view.cluster().and_then(|cluster| cluster.spec.name.clone());
+        let name = view.cluster().and_then(|cluster| {
+            let title = model::settings::NAME.get(&cluster.spec);
+            title.map(|title| title.0).or_else(|| cluster.spec.name.clone())
+        });
         spec.name = name.unwrap_or_default();
     }
     spec

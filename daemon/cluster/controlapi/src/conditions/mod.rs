@@ -7,6 +7,7 @@ mod backup_scope;
 mod backups;
 mod boards;
 mod certificates;
+mod contexts;
 mod data;
 mod full_disks;
 mod git_links;
@@ -18,9 +19,11 @@ mod remote;
 mod replicated_volumes;
 mod room;
 mod services;
+mod stranded;
 mod wrong_data;
 
 pub use boards::of_boards;
+pub use stranded::former_subnets;
 
 use crate::ClusterView;
 use model::{Condition, ConditionKind, NodeId, Severity, Subject, Timestamp};
@@ -69,6 +72,8 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     all.extend(held_backups::conditions(cluster));
     all.extend(releases::condition(cluster));
     all.extend(certificates::conditions(cluster));
+    all.extend(contexts::conditions(cluster));
+    all.extend(stranded::conditions(cluster));
     all.extend(remote::conditions(cluster));
     all.extend(alerts::conditions(cluster));
     // A rehearsal reports on its copy of an app by itself.

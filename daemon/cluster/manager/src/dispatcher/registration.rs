@@ -244,12 +244,29 @@ pub(super) async fn record(
         }
         next.membership.address = Some(address);
         next.status.addr = Some(address.ip().to_string());
+
+        next.note_former_name(&known.description.hostname);
+        let name = &description.hostname;
+        for other in view
+            .nodes()
+            .filter(|other| other.id != *node && other.is_called(name))
+        {
+            let mut released = Node::clone(other);
+            released
+                .former_names
+                .retain(|former| !former.eq_ignore_ascii_case(name));
+            if released != **other {
+                transaction.update(released);
+            }
+        }
+
         if next == **known {
             return (transaction, true);
         }
         next.meta.updated_at = inner.clock.now();
         if next.description.lan != known.description.lan {
             next.lan_since = Some(next.meta.updated_at);
+            next.former_subnets = controlapi::conditions::former_subnets(known, &next);
         }
         transaction.update(next);
         (transaction, true)

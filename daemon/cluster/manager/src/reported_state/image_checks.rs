@@ -1,16 +1,18 @@
 //! Answers from outside: about the tags that services follow, and about new releases.
 
 use super::{ReportedState, shortened};
-use management::{BundleManifest, ReleaseCheck};
+use management::ReleaseCheck;
+use management::rollout::catch_up::NextRelease;
 use model::{ImageCheck, ServiceId};
 use std::sync::Arc;
 
 impl ReportedState {
     /// Takes the result of a look for a new release.
-    pub fn take_release_check(&self, url: String, found: Result<BundleManifest, String>) {
+    pub fn take_release_check(&self, url: String, NextRelease { via, found }: NextRelease) {
         let found = found.map_err(|error| shortened(error.replace(char::is_control, " ")));
         let check = ReleaseCheck {
             url,
+            via,
             at: self.clock.now(),
             found,
         };

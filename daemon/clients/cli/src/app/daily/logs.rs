@@ -7,7 +7,7 @@ use clap::Args;
 use client::ApiClient;
 use futures::stream::{self, LocalBoxStream};
 use futures::{StreamExt as _, TryFutureExt as _};
-use model::Timestamp;
+use model::{LastKnown, Timestamp};
 use std::io::{ErrorKind, Write as _};
 
 pub(super) const EXAMPLES: &str = "\
@@ -53,7 +53,7 @@ type Log<'a> = LocalBoxStream<'a, Result<Line, String>>;
 
 impl Logs {
     pub(super) async fn run(self, api: &ApiClient) -> anyhow::Result<()> {
-        let programs = apps::programs(api, &self.app, &self.services).await?;
+        let programs = self.programs(api).await?;
         let width = programs
             .iter()
             .map(|program| program.name.len())
@@ -80,6 +80,29 @@ impl Logs {
             false => merge(logs),
         })
         .await
+    }
+
+    /// Without a leader, only this board's containers can be read.
+    async fn programs(&self, api: &ApiClient) -> anyhow::Result<Vec<apps::Program>> {
+        let error = match apps::programs(api, &self.app, &self.services).await {
+            Err(error) if error.status() == 503 => error,
+            found => return Ok(found?),
+        };
+        let known = crate::no_quorum::explain(api, &error).await;
+        let reason = known
+            .as_ref()
+            .map_or_else(|| error.to_string(), LastKnown::diagnosis);
+
+        let containers: Vec<serde_json::Value> = api.get(apps::CONTAINERS_HERE).await?;
+        let here = apps::programs_here(&containers, &self.app, &self.services);
+        ensure!(
+            !here.is_empty(),
+            "{reason}\nThis board has no such container of {}: bramble app ls shows which boards to ask.",
+            self.app
+        );
+
+        eprintln!("{reason}\nOnly this board's containers are shown.");
+        Ok(here)
     }
 
     fn query(&self) -> String {

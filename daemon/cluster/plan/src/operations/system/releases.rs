@@ -1,9 +1,10 @@
-//! Installs a new release in the owner's time window, if the owner has asked for that, and remembers the
-//! releases that were tried.
+//! Installs a new release in the owner's time window, or at once on the way to the latest release, if the owner
+//! has asked for that. Remembers the releases that were tried.
 
 use crate::draft::Draft;
 use crate::operations::begin_automatic;
 use crate::previous_release;
+use management::rollout::catch_up::is_catching_up;
 use management::rollout::{ReleasePolicy, TriedRelease, is_newer, newer_release, protocol_blocker};
 use management::{BundlePlaces, Operation, OperationSpec, UPDATE_STEP_MINUTES, UpdateSystem};
 use model::{AppUpdateMode, Meta, Node, NodeRole, Protocol, SYSTEM_LABEL, UPDATE_FAILED_VERSION_LABEL};
@@ -21,7 +22,9 @@ pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
     };
     let nodes = || draft.nodes().map(AsRef::as_ref);
     let policy = ReleasePolicy::of(&cluster.spec, nodes());
-    let is_wanted = policy.mode == AppUpdateMode::Auto && policy.url.as_ref() == Some(&check.url);
+    let is_asked_for = is_catching_up(draft.operations().map(AsRef::as_ref), draft.now);
+    let is_wanted =
+        (is_asked_for || policy.mode == AppUpdateMode::Auto) && policy.url.as_ref() == Some(&check.url);
     let Some(version) =
         newer_release(&check, nodes()).filter(|version| is_wanted && !was_tried(draft, version))
     else {
@@ -30,16 +33,17 @@ pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
     let Ok(window) = UpdateWindow::parse(&policy.window) else {
         return;
     };
-    if let Some(opening) = window.closed_until(draft.now) {
+    if let Some(opening) = window.closed_until(draft.now).filter(|_| !is_asked_for) {
         return draft.wake(opening);
     }
     let spec = UpdateSystem {
         bundle: BundlePlaces {
             version: version.to_owned(),
             holders: Vec::new(),
-            url: policy.url,
+            url: check.via.clone().or(policy.url),
         },
         minutes: UPDATE_STEP_MINUTES,
+        to_latest: is_asked_for && check.via.is_some(),
     };
     let protocol = check.found.as_ref().ok().and_then(|found| found.protocol);
     let fits = protocol >= Some(Protocol::V3) && protocol_blocker(&super::look(draft), protocol).is_none();
