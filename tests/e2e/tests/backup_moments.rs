@@ -205,6 +205,37 @@ fn backups_say_what_they_are_worth() -> Result<()> {
     condition(lab, board, "no-backup", true)
 }
 
+#[test]
+fn only_a_named_volume_is_missed_when_it_goes_during_a_backup() -> Result<()> {
+    let lab = &Lab::up("vanishing", 1)?;
+    let board = lab.board(1);
+    Repository::init(lab, board)?;
+
+    // Its volume is saved first, and its hook holds the backup.
+    let hook = "bramble.backup.pre=touch /waits; until [ -e /go ]; do sleep 0.1; done; rm /waits /go";
+    let mut gate = words_with("run -d --init --name gate -v 00-gate:/data --label", hook);
+    gate.extend(["busybox", "sleep", "1000"]);
+    insist(lab, board, &gate)?;
+    let back_up_while = |removal: &str| {
+        std::thread::scope(|scope| {
+            let backup = scope.spawn(|| command(board, "backup"));
+            until(lab, board, "exec gate ls /waits", |_| true)?;
+            docker(board, removal)?;
+            docker(board, "exec gate touch /go")?;
+            backup.join().ok().context("the backup's thread has panicked")
+        })
+    };
+
+    docker(board, "run --name brief -v /scratch busybox touch /scratch/file")?;
+    let backup = back_up_while("rm --volumes brief")?;
+    let said = format!("{}{}", backup.stdout, backup.stderr);
+    backup.ok()?;
+    contains(&said, "was removed during the backup")?;
+
+    with_volume(board, "notes", "touch /data/file")?;
+    contains(&back_up_while("volume rm notes")?.fails()?, "notes")
+}
+
 fn failed_dump_is_marked(board: &Board, repository: &Repository) -> Result<()> {
     with_volume(board, "notes", "touch /data/fail")?;
     contains(&command(board, "backup notes").fails()?, "bramble.backup.pre")?;

@@ -22,6 +22,8 @@ struct Line {
     /// The volume that it is about.
     id: String,
     error: Option<String>,
+    /// True if the anonymous volume or the image was removed during the backup, and so needs none.
+    removed: bool,
     waiting: Option<String>,
     progress_detail: Option<Bytes>,
     #[serde(alias = "result")]
@@ -155,6 +157,11 @@ impl<'a> Answer<'a> {
 
     fn add(&mut self, line: Line, report: impl Fn(Progress)) -> Result<(), Error> {
         let (board, id) = (self.board, &line.id);
+        if line.removed {
+            let note = format!("{board}: {id} was removed during the backup");
+            self.output.notes.push(note);
+            return Ok(());
+        }
         if line.restless {
             self.output.notes.push(format!(
                 "{board}: {id} kept changing and was not paused, so a database in this backup may be unusable"
@@ -200,7 +207,7 @@ impl<'a> Answer<'a> {
             BackupStep::Save(_) | BackupStep::SaveTogether(_) | BackupStep::SaveCluster => {
                 self.add_saved(id, Saved::deserialize(result)?, pause)
             }
-            BackupStep::LoadImage(..) => {}
+            BackupStep::LoadImage(..) | BackupStep::Relocate { .. } => {}
             BackupStep::Check { .. } => {
                 let checked = Checked::deserialize(result)?;
                 notes.push(format!(

@@ -50,11 +50,23 @@ pub(super) async fn save(
         let id = format!("image {}", name.name);
         let line = match save_one(images, repository, template, name, (&id, lines)).await {
             Ok(saved) => json!({ "id": id, "aux": saved }),
+            Err(_) if is_removed(images, name).await => json!({ "id": id, "removed": true }),
             Err(error) => json!({ "id": id, "error": error }),
         };
         lines.send(&line).await?;
     }
     Ok(())
+}
+
+/// True if the image has lost its name, or this board no longer has it.
+async fn is_removed(images: &Images, name: &ImageName) -> bool {
+    let names = images.names().await;
+    let is_named = names
+        .names
+        .values()
+        .any(|now| now.name == name.name && now.image == name.image);
+    let local = images.list().await;
+    !is_named || local.is_ok_and(|local| local.iter().all(|image| image.id != name.image))
 }
 
 async fn save_one(

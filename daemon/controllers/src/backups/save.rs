@@ -111,7 +111,11 @@ impl SavingVolumes {
                 (Err(error), _) => {
                     tracing::warn!(volumes = ?names, %error, "saving volumes failed");
                     for member in group {
-                        let line = json!({ "id": member.name, "error": error, "mounted": member.mounted });
+                        let line = if is_removed(member).await {
+                            json!({ "id": member.name, "removed": true })
+                        } else {
+                            json!({ "id": member.name, "error": error, "mounted": member.mounted })
+                        };
                         lines.send(&line).await?;
                     }
                 }
@@ -218,6 +222,11 @@ impl SavingVolumes {
         }
         let pause = outcome.pause.map(|pause| pause.as_secs_f64());
         for (member, saved) in group.iter().zip(outcome.saved?) {
+            if !saved.problems.is_empty() && is_removed(member).await {
+                lines.send(&json!({ "id": member.name, "removed": true })).await?;
+                continue;
+            }
+
             let shared_disk = self.shared_disk(member).await;
             let is_restless = outcome.restless.contains(&model::snapshot_path(&member.name));
             let line = json!({
@@ -230,4 +239,9 @@ impl SavingVolumes {
         }
         Ok(is_complete.then_some(reported))
     }
+}
+
+/// True of an anonymous volume that has gone with its container, as after `docker run --rm`. The loss of a named volume is a failure.
+async fn is_removed(member: &Member) -> bool {
+    model::is_anonymous_name(&member.name) && matches!(tokio::fs::try_exists(&member.folder).await, Ok(false))
 }

@@ -40,6 +40,8 @@ pub struct Moment {
     /// Each folder, or the reason why it can't be opened.
     parts: Vec<Result<Part, String>>,
     has_paused: bool,
+    /// For each part, its folder if it is an anonymous volume.
+    anonymous: Vec<Option<std::path::PathBuf>>,
     has_missed_write: bool,
     obstacle: Option<String>,
     _lock: Lock,
@@ -58,6 +60,12 @@ impl Opened {
         if savings.iter().any(|saving| saving.is_untraced) {
             follower.stop_tracing();
         }
+        let anonymous = savings.iter().map(|saving| {
+            let is_anonymous = model::data_name(&saving.name).is_some_and(model::is_anonymous_name);
+            is_anonymous.then(|| saving.folder.clone())
+        });
+        let anonymous = anonymous.collect();
+
         let (open, mut parts) = (writable_inodes(), Vec::new());
         for saving in savings {
             let mut part = Part::new(saving, follower.clone(), memory.clone());
@@ -70,6 +78,7 @@ impl Opened {
             opened: self,
             store,
             parts,
+            anonymous,
             has_paused: false,
             has_missed_write: false,
             obstacle: None,
@@ -215,11 +224,15 @@ impl Moment {
             .try_for_each(|part| part.store_pending(&mut self.store))
     }
 
-    /// True if a folder could not be read completely.
+    /// True if a folder could not be read completely. An anonymous volume that has gone with its container is not missed.
     pub fn falls_short(&self) -> bool {
-        self.parts
-            .iter()
-            .any(|part| part.as_ref().map_or(true, |part| !part.problems().is_empty()))
+        self.parts.iter().zip(&self.anonymous).any(|(part, anonymous)| {
+            let has_problems = part.as_ref().map_or(true, |part| !part.problems().is_empty());
+            has_problems
+                && anonymous
+                    .as_ref()
+                    .is_none_or(|folder| !matches!(folder.try_exists(), Ok(false)))
+        })
     }
 
     /// Writes the snapshots, in the order of the folders. With any `reasons`, all are marked as incomplete.
