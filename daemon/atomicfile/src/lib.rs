@@ -1,9 +1,12 @@
 //! Files on the board's card, written whole or not at all: after a power cut there is the old content or the new one.
 //!
-//! [`read_json`] distinguishes a damaged file from a missing one, as callers treat them differently. This crate must not know what is in the
-//! files.
+//! Each file gets a checksum, which [`read`] and [`read_json`] verify. They distinguish a damaged file from a missing one, as callers treat them
+//! differently. This crate must not know what is in the files.
 
+mod checksum;
 pub mod journal;
+
+pub use checksum::{Content, add_checksum, read};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -57,6 +60,7 @@ fn replace_by_new(path: &Path, content: &[u8], mode: u32, sync: bool) -> io::Res
         .permissions(Permissions::from_mode(mode))
         .tempfile_in(folder)?;
     new.write_all(content)?;
+    checksum::set(new.as_file(), content);
     if sync {
         new.as_file().sync_all()?;
     }
@@ -134,21 +138,36 @@ pub fn write_json(path: &Path, value: &impl Serialize) -> io::Result<()> {
 /// # Errors
 /// [`ErrorKind::InvalidData`] with the file's path if its content is damaged, or what reading it failed with.
 pub fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
-    let content = match std::fs::read(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => {
-            return Err(io::Error::new(
-                error.kind(),
-                format!("{}: {error}", path.display()),
-            ));
-        }
-        Ok(content) => content,
+    parse(
+        path,
+        read(path).map(|content| content.map(|content| content.bytes)),
+    )
+}
+
+/// As [`read_json`], for a file that users edit: an edit in place keeps the checksum of the old content.
+///
+/// # Errors
+/// Those of [`read_json`].
+pub fn read_json_unverified<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
+    match std::fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        bytes => parse(path, bytes.map(Some)),
+    }
+}
+
+fn parse<T: DeserializeOwned>(path: &Path, bytes: io::Result<Option<Vec<u8>>>) -> io::Result<Option<T>> {
+    let from_json = |bytes: Vec<u8>| {
+        serde_json::from_slice(&bytes).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
     };
-    let damaged = |error| {
-        let text = format!("{} is damaged: {error}", path.display());
-        io::Error::new(ErrorKind::InvalidData, text)
-    };
-    serde_json::from_slice(&content).map(Some).map_err(damaged)
+    let value = bytes.and_then(|bytes| bytes.map(from_json).transpose());
+
+    value.map_err(|error| {
+        let text = match error.kind() {
+            ErrorKind::InvalidData => format!("{} is damaged: {error}", path.display()),
+            _ => format!("{}: {error}", path.display()),
+        };
+        io::Error::new(error.kind(), text)
+    })
 }
 
 #[cfg(test)]

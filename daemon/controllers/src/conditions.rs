@@ -3,8 +3,9 @@
 use crate::ClusterAccess;
 use appliance::conditions::Source;
 use controlapi::conditions::{self, Unknown};
+use fsutil::repairs::{self, Ledger};
 use manager::Manager;
-use model::{Condition, ConditionKind};
+use model::{Condition, ConditionKind, Severity, Timestamp};
 use node::statedir::set_aside::{self, Reason};
 use node::{LocalNodeState, Node};
 use parking_lot::Mutex;
@@ -21,6 +22,10 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_AGE: Duration = Duration::from_secs(3);
 /// The age up to which the leader's last answer stands in for a late answer. A busy leader is no reason for a warning.
 const MAX_STALE: Duration = Duration::from_secs(20);
+/// The number of repairs from which a card counts as failing.
+const REPAIRS_OF_FAILING_CARD: u32 = 3;
+/// Fewer repairs are a warning for so many seconds after the last one.
+const REPAIR_WARNING_SECONDS: u64 = 7 * 24 * 3600;
 
 /// Collects conditions from the node, the card and the leader.
 pub struct Conditions {
@@ -152,7 +157,7 @@ impl LastAnswer {
     }
 }
 
-/// Conditions of the card's systems, kept copies of volumes, and memberships that a person may want back. Blocks.
+/// Conditions of the card's systems and repairs, kept copies of volumes, and memberships that a person may want back. Blocks.
 fn in_files(node: &Node) -> Vec<Condition> {
     let kept = drbd::kept_copies(&node.config.state_dir).into_iter();
     let kept = kept.map(|text| Condition::new(ConditionKind::KeptCopy, text));
@@ -169,7 +174,46 @@ fn in_files(node: &Node) -> Vec<Condition> {
             Condition::new(ConditionKind::SetAside, message).advise("see bramble membership ls")
         });
     let of_systems = appliance::report::system_conditions(node.installer.paths());
-    of_systems.into_iter().chain(kept).chain(aside).collect()
+    let ledger = repairs::read(&node.board.state).unwrap_or_default();
+    let repaired = of_repairs(&ledger, &node.config.hostname, Timestamp::now());
+    of_systems
+        .into_iter()
+        .chain(repaired)
+        .chain(kept)
+        .chain(aside)
+        .collect()
+}
+
+/// The condition of a card whose files were repaired. It lasts as long as the card.
+fn of_repairs(ledger: &Ledger, board: &str, now: Timestamp) -> Option<Condition> {
+    let last = ledger.last.last()?;
+    let latest = ledger.last.iter().rev().take(2);
+    let latest: Vec<String> = latest
+        .map(|repair| format!("{} ({})", repair.what, repair.at.strftime("%Y-%m-%d")))
+        .collect();
+    let (count, latest) = (ledger.count, latest.join("; "));
+
+    if count >= REPAIRS_OF_FAILING_CARD {
+        let message = format!("replace this card: its files needed {count} repairs. The latest: {latest}");
+        let advice = format!("run bramble board replace {board}");
+        return Some(Condition::new(ConditionKind::StateDamaged, message).advise(advice));
+    }
+
+    let is_recent = now.as_second().abs_diff(last.at.as_second()) < REPAIR_WARNING_SECONDS;
+    let severity = if is_recent {
+        Severity::Warning
+    } else {
+        Severity::Hint
+    };
+    let condition = Condition::new(
+        ConditionKind::StateDamaged,
+        format!("the card may be failing: {latest}"),
+    );
+    Some(
+        condition
+            .with_severity(severity)
+            .advise("keep backups, and replace the card if this happens again"),
+    )
 }
 
 #[cfg(test)]
@@ -179,6 +223,27 @@ mod tests {
 
     fn list(message: &str) -> Vec<Condition> {
         vec![Condition::new(ConditionKind::Settings, message)]
+    }
+
+    #[test]
+    fn the_third_repair_is_a_warning_for_good() {
+        let day = |number: i64| Timestamp::from_second(number * 24 * 3600).unwrap();
+        let after = |count, days| {
+            let repair = repairs::Repair {
+                what: "a file was damaged".to_owned(),
+                at: day(0),
+            };
+            let last = vec![repair; count as usize];
+            of_repairs(&Ledger { count, last }, "attic", day(days))
+        };
+
+        assert_eq!(after(0, 0), None);
+        let first = after(1, 6).unwrap();
+        assert!(first.is_warning() && first.message.ends_with("a file was damaged (1970-01-01)"));
+        assert!(!after(2, 7).unwrap().is_warning());
+        let third = after(3, 1000).unwrap();
+        assert!(third.is_warning() && third.message.starts_with("replace this card"));
+        assert_eq!(third.advice, "run bramble board replace attic");
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,6 +1,6 @@
 //! Safe access to files that images, containers and users wrote: paths that stay inside a root or a volume, the files of a volume for users, the merged layers of a container
 //! that does not run, archives that are decompressed, read with a bound and unpacked, files that are set aside for a while, the table of mounts, free space,
-//! the disks below a folder, the folders of data disks, the system's programs, early writeback, and threads for blocking work.
+//! the disks below a folder, the folders of data disks, the ledger of repairs, the system's programs, early writeback, and threads for blocking work.
 //!
 //! This crate must not know containers, volumes or images.
 
@@ -12,6 +12,7 @@ pub mod data_disks;
 pub mod file_tree;
 pub mod mounts;
 pub mod program;
+pub mod repairs;
 pub mod root;
 pub mod rootfs;
 pub mod space;

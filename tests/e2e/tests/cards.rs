@@ -134,7 +134,11 @@ fn cloned_card_is_detected_by_leader() -> Result<()> {
     let note = copy.state_dir().join("node.json");
     let mut kept: serde_json::Value = serde_json::from_slice(&std::fs::read(&note)?)?;
     kept["address"] = serde_json::Value::Null;
-    std::fs::write(&note, kept.to_string())?;
+    // New files, as the old ones have the checksum of their old content.
+    for note in [note, copy.state_dir().join("copies/node.json")] {
+        std::fs::remove_file(&note)?;
+        std::fs::write(&note, kept.to_string())?;
+    }
     let sessions = || {
         anyhow::Ok(
             std::fs::read_to_string(original.log())?

@@ -4,6 +4,7 @@
 pub(crate) mod address;
 mod card;
 mod clock;
+pub mod damage;
 pub(crate) mod disk;
 pub mod hang;
 pub mod one_way;

@@ -79,6 +79,8 @@ pub(crate) struct Storage {
     /// The current boot's ID.
     boot: Arc<str>,
     files: Arc<Mutex<Option<Files>>>,
+    /// True if the files were damaged when they were opened.
+    pub was_damaged: bool,
 }
 
 /// The open files.
@@ -108,11 +110,12 @@ impl Storage {
     pub fn open(dir: &Path, boot: &str) -> Result<Self, StorageError> {
         std::fs::create_dir_all(dir).map_err(disk)?;
         let path = dir.join("tasks.redb");
-        let files = Files::open(&path)?;
+        let (files, was_damaged) = Files::open(&path)?;
         Ok(Self {
             path,
             boot: boot.into(),
             files: Arc::new(Mutex::new(Some(files))),
+            was_damaged,
         })
     }
 
@@ -127,7 +130,7 @@ impl Storage {
         let mut files = self.files.lock();
         // A file is locked while it is open.
         *files = None;
-        let opened = open_or_replace(&self.path)?;
+        let (opened, _) = open_or_replace(&self.path)?;
         let transaction = opened.begin_write().map_err(database)?;
         {
             let mut table = transaction.open_table(TASKS).map_err(database)?;
@@ -292,8 +295,10 @@ impl Files {
     }
 
     /// Opens the database at `path`, and its journal. The remains of a damaged journal are kept, and the task list is then incomplete.
-    fn open(path: &Path) -> Result<Self, StorageError> {
-        let mut files = Self::without_journal(open_or_replace(path)?, path);
+    /// The flag is true if either was damaged.
+    fn open(path: &Path) -> Result<(Self, bool), StorageError> {
+        let (database, mut was_damaged) = open_or_replace(path)?;
+        let mut files = Self::without_journal(database, path);
         if let Some(generation) = files.fact(INCOMPLETE)?.and_then(|value| value.parse().ok()) {
             let journal = files
                 .journal
@@ -301,10 +306,11 @@ impl Files {
             let (_, is_whole) = journal.read().map_err(disk)?;
             if !is_whole {
                 tracing::warn!("the journal of assignments on disk is damaged");
+                was_damaged = true;
                 files.checkpoint(|transaction| note_complete(transaction, false))?;
             }
         }
-        Ok(files)
+        Ok((files, was_damaged))
     }
 
     fn fact(&self, key: &str) -> Result<Option<String>, StorageError> {
@@ -399,15 +405,15 @@ impl Files {
 /// The size of the page cache, in bytes: the file is only read at startup.
 const CACHE: usize = 1 << 20;
 
-/// Opens the file, or a new one in the place of one that is damaged, which is set aside.
-fn open_or_replace(path: &Path) -> Result<Database, StorageError> {
+/// Opens the file, or a new one in the place of one that is damaged, which is set aside. The flag is true in that case.
+fn open_or_replace(path: &Path) -> Result<(Database, bool), StorageError> {
     match open(path) {
         Err(StorageError::Damaged(what)) => {
             tracing::warn!(%what, "assignments on disk are damaged: moving the file aside");
             std::fs::rename(path, path.with_extension("redb.broken")).map_err(disk)?;
-            open(path)
+            Ok((open(path)?, true))
         }
-        opened => opened,
+        opened => Ok((opened?, false)),
     }
 }
 

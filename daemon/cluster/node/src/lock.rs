@@ -29,7 +29,7 @@ pub const LOCKED: &str = "Swarm is encrypted and needs to be unlocked before it 
                           unlock it.";
 
 fn file(state: &Path) -> PathBuf {
-    state.join("lock")
+    state.join(copies::LOCK)
 }
 
 /// The file with the key that seals the store.
@@ -37,20 +37,27 @@ pub(crate) fn seal_file(state: &Path) -> PathBuf {
     state.join(copies::SEAL_KEY)
 }
 
-/// The key that seals the store, or a new one. One that is damaged is replaced by its copy.
+/// The key that seals the store, or a new one. One that is damaged is replaced by its copy. The copy is left alone: only the store can
+/// tell whether a key without a checksum is whole.
 ///
 /// # Errors
 /// If the file can't be used, and there is no copy.
 pub(crate) fn sealer(state: &Path, lock: Option<&Lock>) -> anyhow::Result<Sealer> {
-    let loaded = copies::load(state, copies::SEAL_KEY, &mut Vec::new(), |dir| {
+    let loaded = copies::load(state, copies::SEAL_KEY, |dir| {
         Ok(Sealer::load(&seal_file(dir), lock)?)
     });
-    let sealer = match loaded? {
-        Some(sealer) => sealer,
-        None => Sealer::load_or_create(&seal_file(state), lock)?,
-    };
-    copies::try_renew(state, copies::SEAL_KEY);
-    Ok(sealer)
+    match loaded? {
+        Some(sealer) => Ok(sealer),
+        None => Ok(Sealer::load_or_create(&seal_file(state), lock)?),
+    }
+}
+
+/// The key in the copy of `seal.key`, if the two files differ.
+pub(crate) fn other_sealer(state: &Path, lock: Option<&Lock>) -> Option<Sealer> {
+    if !copies::differs(state, copies::SEAL_KEY) {
+        return None;
+    }
+    Sealer::load(&seal_file(&copies::folder(state)), lock).ok()?
 }
 
 /// Seals the key of the store with another lock, and its copy as well.
@@ -59,12 +66,13 @@ fn reseal(state: &Path, from: Option<&Lock>, to: Option<&Lock>) -> anyhow::Resul
     copies::renew(state, copies::SEAL_KEY)
 }
 
-/// True if the keys in the state folder are sealed.
-///
-/// # Errors
-/// If they can't be read.
-pub(crate) fn locked(state: &Path) -> Result<bool, pki::Error> {
-    Ok(is_locked(&seal_file(state))? || is_locked(&pki::identity::key_file(state))?)
+/// True if the keys in the state folder are sealed. The copy answers for a file that is missing or can't be read.
+pub(crate) fn locked(state: &Path) -> bool {
+    [copies::SEAL_KEY, copies::NODE_KEY].iter().any(|name| {
+        let path = state.join(name);
+        let own = is_locked(&path).ok().filter(|_| path.exists());
+        own.unwrap_or_else(|| is_locked(&copies::folder(state).join(name)).unwrap_or(false))
+    })
 }
 
 /// Unseals the keys in the state folder, and switches to that identity.
@@ -72,6 +80,10 @@ pub(crate) fn locked(state: &Path) -> Result<bool, pki::Error> {
 /// # Errors
 /// [`Error::Invalid`] if it is another key, [`Error::Internal`] if the files can't be used.
 pub(crate) async fn open(state: &Path, credentials: &Credentials, key: &UnlockKey) -> Result<(), Error> {
+    // Not by opening it: a wrong unlock key is no damage, and an earlier one must not open a stale copy.
+    let verified = copies::load(state, copies::LOCK, |dir| Ok(atomicfile::read(&file(dir))?));
+    verified.context("reading the lock file").map_err(failed)?;
+
     let lock = match Lock::open(&file(state), key) {
         Ok(Some(lock)) => lock,
         Err(pki::Error::Sealed) => {
@@ -82,7 +94,7 @@ pub(crate) async fn open(state: &Path, credentials: &Credentials, key: &UnlockKe
         Ok(None) => return Err(Error::internal("the lock file is missing")),
         Err(error) => return Err(Error::internal(error)),
     };
-    let identity = copies::load(state, copies::NODE_KEY, &mut Vec::new(), |dir| {
+    let identity = copies::load(state, copies::NODE_KEY, |dir| {
         Ok(Identity::load(dir, Some(&lock))?)
     });
     let identity = identity.map_err(failed)?;
@@ -173,6 +185,7 @@ fn apply(state: &Path, credentials: &Credentials, wanted: Option<&UnlockKey>) ->
     };
     lock.save(&file(state), key)?;
     credentials.set_lock(Some(lock.clone()));
+    copies::renew(state, copies::LOCK)?;
     reseal(state, Some(&lock), Some(&lock))?;
     credentials.save()?;
     tracing::info!("this manager's keys are sealed with the unlock key");
@@ -194,6 +207,7 @@ pub(crate) fn off(state: &Path, credentials: &Credentials) -> anyhow::Result<()>
     }
     // Even if only the lock file is left: on the last attempt, a full card may have left the node's key or its copy sealed.
     credentials.save()?;
+    atomicfile::remove(&file(&copies::folder(state))).context("removing the copy of the lock")?;
     atomicfile::remove(&saved).context("removing the lock")?;
     tracing::info!("this board's keys are no longer sealed with the unlock key");
     Ok(())
@@ -215,6 +229,24 @@ mod tests {
         Credentials::new(state.to_owned(), identity, Trust::default(), connections).unwrap()
     }
 
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_manager_that_has_lost_its_sealed_files_is_unlocked_from_their_copies() {
+        let folder = tempfile::tempdir().unwrap();
+        let state = folder.path();
+        let key = UnlockKey::generate().unwrap();
+        sealer(state, None).unwrap();
+        apply(state, &credentials(state), Some(&key)).unwrap();
+        for name in [copies::LOCK, copies::SEAL_KEY, copies::NODE_KEY] {
+            fs::remove_file(state.join(name)).unwrap();
+        }
+
+        assert!(locked(state));
+        let restarted = credentials(state);
+        open(state, &restarted, &key).await.unwrap();
+        sealer(state, restarted.lock().as_ref()).unwrap();
+        assert_eq!(crate::statedir::tests::repaired(state).len(), 3);
+    }
+
     /// Without the lock, what is still sealed could never be opened again.
     #[test]
     fn the_lock_stays_until_the_card_has_taken_the_open_keys() {
@@ -225,7 +257,7 @@ mod tests {
         sealer(state, None).unwrap();
         for keys in [state.join("tls"), copies.join("tls")] {
             apply(state, &credentials, Some(&key)).unwrap();
-            assert!(locked(state).unwrap() && locked(&copies).unwrap());
+            assert!(locked(state) && locked(&copies));
 
             // Nothing can be written below a file, not even by root.
             let aside = state.join("aside");
@@ -242,7 +274,7 @@ mod tests {
             fs::remove_file(&keys).unwrap();
             fs::rename(&aside, &keys).unwrap();
             apply(state, &credentials, None).unwrap();
-            assert!(!locked(state).unwrap() && !locked(&copies).unwrap());
+            assert!(!locked(state) && !locked(&copies));
             assert!(!file(state).exists());
         }
     }

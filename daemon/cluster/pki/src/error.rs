@@ -42,6 +42,16 @@ pub enum Error {
 }
 
 impl Error {
+    /// True if the content of a file is at fault, so that another attempt can't succeed.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Unusable { .. } | Self::Sealed => true,
+            Self::File { source, .. } => source.kind() == std::io::ErrorKind::InvalidData,
+            _ => false,
+        }
+    }
+
     pub(crate) fn file(path: &Path) -> impl FnOnce(std::io::Error) -> Self {
         let path = path.to_owned();
         move |source| Self::File { path, source }

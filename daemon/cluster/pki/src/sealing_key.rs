@@ -21,6 +21,13 @@ impl Sealer {
                 format!("{} has {} bytes, not 32", path.display(), content.len()),
             )
         })?;
+        // A card may return zeros for a block that it has lost.
+        if key == [0; 32] {
+            return Err(Error::unusable(
+                "the sealing key",
+                format!("{} is blank", path.display()),
+            ));
+        }
         Ok(Some(Self::new(key)))
     }
 

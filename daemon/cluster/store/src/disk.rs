@@ -149,6 +149,7 @@ impl Disk {
             snapshot_bytes: Arc::default(),
         };
         if let Some(lap) = disk.fact(LAP)? {
+            journal::check_not_lost(dir)?;
             *disk.journal.lock() = Some(disk.open_journal(lap)?);
         }
         disk.remove_abandoned_snapshots()?;

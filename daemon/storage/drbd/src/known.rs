@@ -34,7 +34,11 @@ pub(crate) fn read(folder: &Path) -> Result<KnownCopies, String> {
         Ok(None) if !aside.exists() => return Ok(KnownCopies::new()),
         Ok(None) => format!("{} was damaged", file.display()),
         Err(error) => match std::fs::rename(&file, &aside) {
-            Ok(()) => error.to_string(),
+            Ok(()) => {
+                let what = "the list of replicated volumes was damaged, and was set aside";
+                fsutil::repairs::record(folder.parent().unwrap_or(folder), what);
+                error.to_string()
+            }
             Err(failed) => format!("{error}; setting it aside failed: {failed}"),
         },
     };

@@ -1,8 +1,11 @@
 //! A volume's `volume.json`.
 
 use super::{VolumeError, Volumes};
+use crate::marks::MARK_FILE;
+use crate::uses::known_uses;
 use model::{Labels, Timestamp};
 use serde::{Deserialize, Serialize};
+use std::io::ErrorKind;
 
 /// Its name in the volume's folder.
 pub(crate) const FILE: &str = "volume.json";
@@ -26,11 +29,40 @@ impl Volumes {
     pub(crate) fn metadata(&self, name: &str) -> Result<Metadata, VolumeError> {
         let failed = |error: std::io::Error| {
             VolumeError::Failed(format!(
-                "volume {name}: {error}; if the volume was created without options, write {{}} to that file"
+                "volume {name}: {error}; if the volume was created without options, delete that file"
             ))
         };
-        let read = atomicfile::read_json(&self.folder(name).join(FILE)).map_err(failed)?;
-        Ok(read.unwrap_or_else(|| self.default_metadata(name)))
+        let folder = self.folder(name);
+        match atomicfile::read_json(&folder.join(FILE)) {
+            Ok(read) => Ok(read.unwrap_or_else(|| self.default_metadata(name))),
+            // Only a volume without options gets a mark, so nothing essential is lost.
+            Err(error) if error.kind() == ErrorKind::InvalidData && folder.join(MARK_FILE).exists() => {
+                self.renew_metadata(name).map_err(failed)
+            }
+            Err(error) => Err(failed(error)),
+        }
+    }
+
+    /// Replaces the damaged metadata of a volume without options. Its labels are taken from a container that uses it.
+    fn renew_metadata(&self, name: &str) -> std::io::Result<Metadata> {
+        let containers = std::fs::read_dir(&self.shared.containers)
+            .into_iter()
+            .flatten()
+            .flatten();
+        let mut uses = containers.flat_map(|container| known_uses(&container.path()));
+        let used = uses.find(|used| used.name == name);
+        let metadata = Metadata {
+            labels: used.and_then(|used| used.new_volume().labels),
+            ..self.default_metadata(name)
+        };
+        atomicfile::write_json(&self.folder(name).join(FILE), &metadata)?;
+
+        let what = format!("{FILE} of the volume {name} was damaged, and was written anew");
+        match self.disk_of(name) {
+            Some(disk) => tracing::error!(%disk, "{what}"),
+            None => fsutil::repairs::record(&self.shared.state, &what),
+        }
+        Ok(metadata)
     }
 
     /// Reads the metadata on a best-effort basis, for callers that neither remove the volume nor write to it.

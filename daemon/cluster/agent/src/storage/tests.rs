@@ -66,7 +66,7 @@ fn only_a_damaged_file_is_set_aside() {
     let aside = dir.path().join("tasks.redb.broken");
     std::fs::write(dir.path().join("tasks.redb"), [0x5a; 9000]).unwrap();
     let storage = Storage::open(dir.path(), "1").unwrap();
-    assert!(aside.exists());
+    assert!(aside.exists() && storage.was_damaged);
     assert_eq!(storage.tasks().unwrap(), (Vec::new(), false));
     drop(storage);
     std::fs::remove_file(&aside).unwrap();
@@ -95,6 +95,7 @@ fn complete(dir: &Path) -> Storage {
 fn for_earlier_release(dir: &Path) -> (Vec<String>, bool) {
     let path = dir.join("tasks.redb");
     let storage = Storage {
+        was_damaged: false,
         files: Arc::new(Mutex::new(Some(Files::without_journal(
             open(&path).unwrap(),
             &path,

@@ -13,8 +13,6 @@ pub(super) struct Saved {
     /// Provisional for a board outside of clusters, and for one that is locked.
     pub identity: Identity,
     pub is_locked: bool,
-    /// Messages for the user about damaged files and their repair.
-    pub repairs: Vec<String>,
 }
 
 impl Saved {
@@ -24,13 +22,12 @@ impl Saved {
     /// If the files can't be read, or the certificate is damaged.
     pub fn read(board: &BoardIdentity, clock: &Clock) -> anyhow::Result<Self> {
         let mut membership = SavedMembership::load(&board.state)?;
-        let is_locked = membership.member && lock::locked(&board.state)?;
-        let mut repairs = board.repairs.clone();
+        let is_locked = membership.member && lock::locked(&board.state);
         let identity = match (membership.member, is_locked) {
             (false, _) => None,
             // One that is sealed is read once the board is unlocked.
             (true, true) => Identity::load(&board.state, None).ok().flatten(),
-            (true, false) => load_identity(&board.state, &mut repairs)?,
+            (true, false) => load_identity(&board.state)?,
         };
         if membership.member && !is_locked && identity.is_none() {
             tracing::error!("this node's certificate is missing: its membership is set aside");
@@ -46,22 +43,19 @@ impl Saved {
             membership,
             identity,
             is_locked,
-            repairs,
         })
     }
 }
 
-fn load_identity(state: &Path, repairs: &mut Vec<String>) -> anyhow::Result<Option<Identity>> {
-    let loaded = copies::load(state, copies::NODE_KEY, repairs, |dir| {
-        Ok(Identity::load(dir, None)?)
-    });
+fn load_identity(state: &Path) -> anyhow::Result<Option<Identity>> {
+    let loaded = copies::load(state, copies::NODE_KEY, |dir| Ok(Identity::load(dir, None)?));
     let identity = loaded.with_context(|| {
         let at = pki::identity::key_file(state);
         let at = at.display();
         format!(
             "{at} holds this node's key and certificate, but is unusable and has no copy. The daemon refuses to start, because \
-             as a new node this board would lose its containers. Restore the file from a copy of the card, or run \"mv {at} \
-             {at}.damaged\" to make the board a new node"
+             as a new node this board would lose its containers. Run \"mv {at} {at}.damaged\". Then restore the file from \
+             a copy of the card, or the board becomes a new node"
         )
     })?;
     if identity.is_some() {
@@ -100,17 +94,17 @@ mod tests {
             let board = BoardIdentity::open(&state, &dir.path().join("run"), dir.path()).unwrap();
             Saved::read(&board, &Clock::system())
         };
-        assert_eq!(read().unwrap().repairs, [""; 0]);
+        read().unwrap();
         let key = state.join("tls/node.key");
         std::fs::write(&key, [0; 64]).unwrap();
         let saved = read().unwrap();
         assert_eq!(saved.identity.node_id(), "n1");
-        assert!(saved.membership.member && saved.repairs.len() == 1);
+        assert!(saved.membership.member && crate::statedir::tests::repaired(&state).len() == 1);
 
         for file in [&key, &state.join("copies/tls/node.key")] {
             std::fs::write(file, [0; 64]).unwrap();
         }
-        let error = read().map(|saved| saved.repairs).unwrap_err();
+        let error = read().map(drop).unwrap_err();
         let error = format!("{error:#}");
         assert!(error.contains(&format!("mv {}", key.display())), "{error}");
     }

@@ -200,6 +200,9 @@ impl Quorum {
                 "setting the damaged store aside"
             );
             self.set_store_aside(raft_id, stores::DAMAGED)?;
+            block_in_place(|| {
+                fsutil::repairs::record(state, "the manager's store was damaged, and was set aside")
+            });
         }
         self.start(opened?, raft_id);
         Ok(())

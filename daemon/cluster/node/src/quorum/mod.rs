@@ -19,6 +19,7 @@ use crate::credentials::Credentials;
 use crate::node::Node;
 use crate::renewal::Renewal;
 use crate::session::Session;
+use crate::statedir::copies;
 use crate::statedir::formats;
 use crate::statedir::membership::Membership;
 use crate::uplink::Uplink;
@@ -33,6 +34,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use store::{Member, Store};
 use tokio::sync::{Mutex, MutexGuard, watch};
+use tokio::task::block_in_place;
 
 /// The timeout for a store to close, or to elect itself as the only voter.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -71,7 +73,35 @@ impl Quorum {
     /// # Errors
     /// If the disk can't be read or the store on it can't be opened.
     pub async fn open(&self, raft_id: u64, address: SocketAddr) -> anyhow::Result<Store> {
-        let seal = self.seal()?;
+        let state = &self.node.board.state;
+        let error = match self.open_with(self.seal()?, raft_id, address).await {
+            Ok(store) => {
+                block_in_place(|| copies::try_renew(state, copies::SEAL_KEY));
+                return Ok(store);
+            }
+            Err(error) if matches!(error.downcast_ref(), Some(store::OpenError::Corrupt(_))) => error,
+            Err(error) => return Err(error),
+        };
+
+        // Any 32 bytes pass as a key without a checksum, so the key may be what is damaged.
+        let Some(other) = block_in_place(|| lock::other_sealer(state, self.credentials.lock().as_ref()))
+        else {
+            return Err(error);
+        };
+        let store = self.open_with(Arc::new(Seal(other)), raft_id, address).await?;
+        if let Err(error) = block_in_place(|| copies::restore(state, copies::SEAL_KEY)) {
+            store.close().await;
+            return Err(error);
+        }
+        Ok(store)
+    }
+
+    async fn open_with(
+        &self,
+        seal: Arc<dyn store::Seal>,
+        raft_id: u64,
+        address: SocketAddr,
+    ) -> anyhow::Result<Store> {
         let me = Member {
             id: raft_id,
             node: self.me(),
@@ -162,7 +192,17 @@ impl Quorum {
     /// Sealing with this board's own key, which autolock may protect.
     fn seal(&self) -> anyhow::Result<Arc<dyn store::Seal>> {
         let (state, lock) = (&self.node.board.state, self.credentials.lock());
-        let sealer = tokio::task::block_in_place(|| lock::sealer(state, lock.as_ref()));
+        let sealer = block_in_place(|| match lock::sealer(state, lock.as_ref()) {
+            Err(error) if error.downcast_ref().is_some_and(pki::Error::is_damage) => {
+                // The key and its copy are lost, and the store with them. Only a new store may get a new key.
+                if store::exists(&files::dir(state))? {
+                    return Err(store::OpenError::Corrupt(format!("{error:#}")).into());
+                }
+                atomicfile::remove(&lock::seal_file(state))?;
+                lock::sealer(state, lock.as_ref())
+            }
+            sealer => sealer,
+        });
         let sealer = sealer.context("loading the sealing key")?;
         Ok(Arc::new(Seal(sealer)))
     }

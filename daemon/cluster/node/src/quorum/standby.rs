@@ -38,6 +38,8 @@ impl Quorum {
                         "removing the standby's damaged copy"
                     );
                     block_in_place(|| files::remove(state))?;
+                    let what = "the standby's copy of the store was damaged, and is copied again";
+                    block_in_place(|| fsutil::repairs::record(state, what));
                 }
                 Err(error) => return Err(error),
             }

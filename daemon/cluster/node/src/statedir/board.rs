@@ -1,6 +1,7 @@
 //! This board's identity: its key, its boot, its folders, and the machine that the card is in.
 
-use super::{SavedMembership, formats, membership, replacement, set_aside};
+use super::join_key::KeptJoinKey;
+use super::{SavedMembership, copies, formats, membership, renewable, replacement, set_aside};
 use anyhow::Context as _;
 use appliance::serial;
 use model::{NodeId, Timestamp};
@@ -8,6 +9,8 @@ use pki::BoardKey;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
+/// The file with the board's key.
+pub(super) const FILE: &str = "board.json";
 /// Changes with every boot of the kernel.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 /// The number of earlier machines that a card remembers.
@@ -28,8 +31,6 @@ pub struct BoardIdentity {
     pub machines_before: Vec<String>,
     /// The state folder.
     pub state: PathBuf,
-    /// Messages for the user about state files that were damaged at startup, and how they were repaired.
-    pub repairs: Vec<String>,
 }
 
 /// `board.json` in the state folder.
@@ -60,18 +61,20 @@ impl BoardIdentity {
         for dir in [state, run] {
             std::fs::create_dir_all(dir).with_context(|| format!("creating {}", dir.display()))?;
         }
-        let mut repairs = Vec::from_iter(formats::check(state)?);
+        formats::check(state)?;
+        super::erase::settle(state).context("resetting the board")?;
         set_aside::settle(state, Timestamp::now()).context("recovering the set-aside memberships")?;
         replacement::settle(state).context("recovering an interrupted change of membership")?;
-        membership::repair(state, &mut repairs)?;
+        membership::repair(state)?;
         membership::settle(state).context("cleaning up an ended membership")?;
-        let path = state.join("board.json");
-        let known = match std::fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice::<Note>(&bytes).ok(),
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
-            Err(error) => return Err(error).with_context(|| format!("reading {}", path.display())),
-        };
+
         let saved = SavedMembership::load(state)?;
+        if saved.member {
+            KeptJoinKey::repair(state);
+        }
+        renewable::check(state);
+
+        let (path, known) = (state.join(FILE), Note::load(state)?);
         // Managers would treat a member with a different key as a cloned card, and it would lose its containers.
         let members_key = Some(saved.board).filter(|key| saved.member && !key.is_empty());
         let mut note = known.clone().unwrap_or_else(|| Note {
@@ -110,6 +113,10 @@ impl BoardIdentity {
                 written => written.context("writing the board's key")?,
             }
         }
+        if saved.member {
+            copies::try_renew(state, FILE);
+        }
+
         Ok(Self {
             key: note.key,
             proof,
@@ -117,12 +124,26 @@ impl BoardIdentity {
             machine: note.machine.unwrap_or_default(),
             machines_before: note.before,
             state: state.to_owned(),
-            repairs,
         })
     }
 }
 
 impl Note {
+    /// Reads the file or its copy; none if a new one has to be written.
+    fn load(state: &Path) -> anyhow::Result<Option<Self>> {
+        let loaded = copies::load(state, FILE, |folder| {
+            Ok(atomicfile::read_json(&folder.join(FILE))?)
+        });
+        let is_damage = |error: &std::io::Error| error.kind() == std::io::ErrorKind::InvalidData;
+        match loaded {
+            Err(error) if error.downcast_ref().is_some_and(is_damage) => {
+                fsutil::repairs::record(state, "board.json was damaged, and was written anew");
+                Ok(None)
+            }
+            loaded => loaded,
+        }
+    }
+
     /// Records the machine that the card is in; returns the previous machine, if it differs.
     fn record_machine(&mut self, serial: Option<String>, address: Option<String>) -> Option<String> {
         let known = self.machine.take().or_else(|| self.serial.clone());
@@ -165,7 +186,7 @@ fn boot(run: &Path) -> anyhow::Result<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::copies;
+    use super::super::tests::{repaired, replace};
     use super::*;
 
     /// A card, and boards to put it into.
@@ -220,7 +241,8 @@ mod tests {
         let key = card.open("1").key;
         let membership = |member: bool| format!(r#"{{"member":{member},"board":"{key}"}}"#);
         for (member, kept) in [(true, true), (false, false)] {
-            std::fs::write(card.state().join("node.json"), membership(member)).unwrap();
+            replace(&card.state().join("node.json"), membership(member));
+            atomicfile::remove_folder(&copies::folder(&card.state())).unwrap();
             std::fs::write(card.state().join("board.json"), [0; 64]).unwrap();
             assert_eq!(card.open("1").key == key, kept);
         }
@@ -232,10 +254,10 @@ mod tests {
         let membership = r#"{"member":true,"cluster":"home","raft_id":7}"#;
         std::fs::create_dir_all(card.state().join("raft")).unwrap();
         std::fs::write(card.state().join("node.json"), membership).unwrap();
-        assert_eq!(card.open("1").repairs, [""; 0]);
-        copies::renew(&card.state(), "node.json").unwrap();
+        card.open("1");
         std::fs::write(card.state().join("node.json"), [0; 64]).unwrap();
-        let repairs = card.open("1").repairs;
+        card.open("1");
+        let repairs = repaired(&card.state());
         assert!(
             repairs.len() == 1 && repairs[0].contains("node.json was damaged"),
             "{repairs:?}"
@@ -264,9 +286,29 @@ mod tests {
         let key = card.open("1").key;
         std::fs::write(card.state().join("node.json"), [0; 64]).unwrap();
         let board = card.open("1");
-        assert!(board.key == key && board.repairs.len() == 1, "{board:?}");
+        assert!(
+            board.key == key && repaired(&card.state()).len() == 1,
+            "{board:?}"
+        );
         assert!(card.state().join("node.json.damaged").exists());
-        assert_eq!(card.open("1").repairs, [""; 0]);
+    }
+
+    #[test]
+    fn a_member_keeps_its_proof_and_its_join_key() {
+        let card = TestCard(tempfile::tempdir().unwrap());
+        let (state, first) = (card.state(), card.open("1"));
+        let join_key = KeptJoinKey::new("home".into(), model::Hidden::new("hunter22".into()));
+        join_key.save(&state).unwrap();
+        replace(&state.join("node.json"), r#"{"member":true}"#);
+        card.open("1");
+
+        for file in [FILE, "join-key.json"] {
+            std::fs::write(state.join(file), [0; 64]).unwrap();
+        }
+        // The settings are read before the repair.
+        assert_eq!(KeptJoinKey::load(&state).unwrap(), Some(join_key));
+        assert_eq!(card.open("1").proof.public(), first.proof.public());
+        assert_eq!(repaired(&state).len(), 2);
     }
 
     /// The next start may read it: a new key would be written over it.

@@ -23,7 +23,7 @@ const FIRST: u32 = 1;
 /// The store's folder, and its newest format.
 const STORE: (&str, u32) = ("raft", store::JOURNAL);
 /// Files and folders of the state folder, and the newest format that this release reads.
-const KNOWN: [(&str, u32); 23] = [
+const KNOWN: [(&str, u32); 25] = [
     ("board.json", 1),
     ("node.json", 1),
     ("join-key.json", 1),
@@ -47,6 +47,8 @@ const KNOWN: [(&str, u32); 23] = [
     ("set-aside", 1),
     ("history", 1),
     ("app-stores", 1),
+    ("expected-marks.json", 1),
+    (fsutil::repairs::FILE, 1),
 ];
 
 /// The formats of a state folder.
@@ -58,19 +60,20 @@ struct Formats {
     formats: BTreeMap<String, u32>,
 }
 
-/// Rejects the state of a newer release, and records all missing formats. Returns a message for the user if the file was damaged.
+/// Rejects the state of a newer release, and records all missing formats.
 ///
 /// # Errors
 /// If something in the folder has a newer format. Nothing has been changed then.
-pub fn check(state: &Path) -> anyhow::Result<Option<String>> {
-    let (found, damage) = match read(state) {
-        Ok(found) => (found, None),
-        Err(error) => (None, Some(set_aside(state, &error))),
-    };
+pub fn check(state: &Path) -> anyhow::Result<()> {
+    let found = read(state).unwrap_or_else(|error| {
+        set_aside(state, &error);
+        None
+    });
     let wanted = merge(found.as_ref(), env!("CARGO_PKG_VERSION"))
         .with_context(|| format!("{} was left as it is", state.display()))?;
     if found.as_ref().map(|found| &found.formats) == Some(&wanted.formats) {
-        return Ok(damage);
+        atomicfile::add_checksum(&state.join(FILE));
+        return Ok(());
     }
     // Only first formats are added here, and they are the default anyway: a full card must not stop the board.
     if let Err(error) = write(state, &wanted) {
@@ -79,18 +82,16 @@ pub fn check(state: &Path) -> anyhow::Result<Option<String>> {
             "writing formats.json failed, retrying at the next start"
         );
     }
-    Ok(damage)
+    Ok(())
 }
 
-/// Sets the damaged file aside, and explains it.
-fn set_aside(state: &Path, why: &anyhow::Error) -> String {
+fn set_aside(state: &Path, why: &anyhow::Error) {
+    tracing::warn!(error = format!("{why:#}"), "reading {FILE} failed");
     let aside = format!("{FILE}.damaged");
-    let text = match steps::take(state, &[Step::Move(FILE.into(), aside.clone().into())]) {
-        Ok(()) => format!("{why:#}. The file was moved to {aside} and rewritten: the card may be failing"),
-        Err(error) => format!("{why:#}. Setting it aside failed: {error:#}"),
-    };
-    tracing::error!("{text}");
-    text
+    match steps::take(state, &[Step::Move(FILE.into(), aside.into())]) {
+        Ok(()) => fsutil::repairs::record(state, &format!("{FILE} was damaged, and was written anew")),
+        Err(error) => tracing::warn!(error = format!("{error:#}"), "setting {FILE} aside failed"),
+    }
 }
 
 /// True once the store may be written in a format, which is then recorded. While the running system is on trial, that requires
@@ -257,7 +258,7 @@ mod tests {
         let names: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
         assert!(names.contains(&"seal.key"), "{names:?}");
         for name in names {
-            let needs_none = [FILE, "copies"].contains(&name);
+            let needs_none = [FILE, "copies", "reset"].contains(&name);
             assert!(
                 needs_none || KNOWN.iter().any(|(known, _)| *known == name),
                 "{name}"
@@ -289,11 +290,13 @@ mod tests {
     fn a_damaged_file_is_set_aside_and_written_anew() {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join(FILE), "{").unwrap();
-        let text = check(dir.path()).unwrap().unwrap();
-        assert!(text.contains("formats.json is damaged"), "{text}");
+        check(dir.path()).unwrap();
         assert_eq!(read(dir.path()).unwrap().unwrap().formats["raft"], FIRST);
         let aside = dir.path().join("formats.json.damaged");
         assert_eq!(std::fs::read_to_string(aside).unwrap(), "{");
-        assert_eq!(check(dir.path()).unwrap(), None);
+        assert_eq!(
+            super::super::tests::repaired(dir.path()),
+            ["formats.json was damaged, and was written anew"]
+        );
     }
 }

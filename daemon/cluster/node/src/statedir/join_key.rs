@@ -1,6 +1,7 @@
 //! `join-key.json`: a member's join key, once it has been removed from the card. Managers keep using it to authenticate to boards that
 //! join later. The file also lists replaced keys, as a card or settings file may still contain one.
 
+use super::copies;
 use anyhow::Context as _;
 use model::{Hidden, JoinKeyUpdate};
 use pki::join_key_id;
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::path::Path;
 
 /// In the state folder. It outlives the membership, as a board that leaves needs it to rejoin.
-const FILE: &str = "join-key.json";
+pub(super) const FILE: &str = "join-key.json";
 
 /// Replaced keys that are remembered.
 const MAX_REPLACED: usize = 256;
@@ -81,16 +82,32 @@ impl KeptJoinKey {
         self
     }
 
-    /// Loads the key; `None` if there is none, or if the write was torn and the key must come from the card again.
+    /// Loads the key, from its copy if the file is damaged or missing; `None` if the key must come from the card again. Changes nothing.
     ///
     /// # Errors
     /// If it is there and can't be read.
     pub fn load(state: &Path) -> anyhow::Result<Option<Self>> {
-        let path = state.join(FILE);
-        match std::fs::read(&path) {
-            Ok(bytes) => Ok(serde_json::from_slice(&bytes).ok()),
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error).with_context(|| format!("reading {}", path.display())),
+        let found = Self::read(state);
+        if !matches!(found, Ok(Some(_)))
+            && let Ok(Some(copied)) = Self::read(&copies::folder(state))
+        {
+            return Ok(Some(copied));
+        }
+
+        match found {
+            Err(error) if error.kind() == std::io::ErrorKind::InvalidData => Ok(None),
+            found => Ok(found?),
+        }
+    }
+
+    fn read(folder: &Path) -> std::io::Result<Option<Self>> {
+        atomicfile::read_json(&folder.join(FILE))
+    }
+
+    /// Restores a member's damaged or missing file from its copy, or renews the copy.
+    pub(super) fn repair(state: &Path) {
+        if let Ok(Some(_)) = copies::load(state, FILE, |folder| Ok(Self::read(folder)?)) {
+            copies::try_renew(state, FILE);
         }
     }
 
@@ -109,7 +126,13 @@ impl KeptJoinKey {
             &serde_json::to_vec_pretty(self)?,
             atomicfile::PRIVATE,
         )
-        .context("saving the join key")
+        .context("saving the join key")?;
+
+        // Only a member has copies.
+        if copies::folder(state).exists() {
+            copies::try_renew(state, FILE);
+        }
+        Ok(())
     }
 }
 

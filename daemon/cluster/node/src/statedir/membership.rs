@@ -5,12 +5,13 @@
 //!       ↑ ←── files are removed ── node.json says no member ─────────────────┘
 //! ```
 //! Writing this file is the commit point. Files that a power cut leaves beside a `node.json` that says "not a member" are orphans, and
-//! are removed.
+//! are removed. If no checksum confirms that file, they are set aside instead.
 
-use super::copies;
+use super::set_aside::{self, Reason};
 use super::steps::{self, Step};
+use super::{board, copies, join_key};
 use anyhow::Context as _;
-use model::Hidden;
+use model::{Hidden, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -18,8 +19,17 @@ use tokio::sync::watch;
 
 /// The file's name.
 pub(crate) const FILE: &str = "node.json";
+/// Its name once a user has moved it away, to make the board a new node.
+const MOVED_AWAY: &str = "node.json.damaged";
 /// Files and folders of a membership, beside `node.json`.
-pub(super) const PARTS: [&str; 6] = ["tls", "raft", "agent", "seal.key", "lock", copies::FOLDER];
+pub(super) const PARTS: [&str; 6] = [
+    "tls",
+    "raft",
+    "agent",
+    copies::SEAL_KEY,
+    copies::LOCK,
+    copies::FOLDER,
+];
 /// The key of encrypted networks; a board that leaves makes a new one.
 pub(super) const WIREGUARD: &str = "wireguard.key";
 
@@ -161,7 +171,12 @@ impl Membership {
             tokio::task::block_in_place(|| {
                 steps::take(&self.state, &[saved.written(FILE)?])?;
                 if saved.member {
-                    copies::try_renew(&self.state, FILE);
+                    // The others are older than the membership, so nothing else makes their first copies.
+                    for file in [FILE, board::FILE, join_key::FILE] {
+                        if self.state.join(file).exists() {
+                            copies::try_renew(&self.state, file);
+                        }
+                    }
                 }
                 anyhow::Ok(())
             })?;
@@ -222,32 +237,42 @@ fn end(ended: &SavedMembership) -> anyhow::Result<Vec<Step>> {
     Ok(steps)
 }
 
-/// Restores a damaged `node.json` from its copy. A board that is not a member continues without it.
+/// Restores a damaged or missing `node.json` from its copy. A board that is not a member continues without it.
 ///
 /// # Errors
 /// If a member has no copy: its node identity is unknown, and a new node would lose its containers.
-pub(super) fn repair(state: &Path, repairs: &mut Vec<String>) -> anyhow::Result<()> {
+pub(super) fn repair(state: &Path) -> anyhow::Result<()> {
     let path = state.join(FILE);
-    // A missing file may have been moved away by the user.
-    if !path.exists() {
+    if !path.exists() && state.join(MOVED_AWAY).exists() {
         return Ok(());
     }
-    let Err(error) = copies::load(state, FILE, repairs, read) else {
-        return Ok(());
+
+    let error = match copies::load(state, FILE, read) {
+        Ok(Some(saved)) if saved.member => {
+            copies::try_renew(state, FILE);
+            // A leftover would keep the copy from replacing a lost file.
+            let _ = atomicfile::remove(&state.join(MOVED_AWAY));
+            return Ok(());
+        }
+        Ok(_) => return Ok(()),
+        Err(error) => error,
     };
-    let (at, aside) = (path.display(), format!("{FILE}.damaged"));
+
+    let at = path.display();
     if PARTS.iter().any(|name| state.join(name).exists()) {
         return Err(error.context(format!(
             "{at} holds this board's node identity, but is unreadable and has no copy. The daemon refuses to start, because as a \
-             new node this board would lose its containers. Restore the file from a copy of the card, or run \"mv {at} \
-             {at}.damaged\" to make the board a new node"
+             new node this board would lose its containers. Run \"mv {at} {at}.damaged\". Then restore the file from a copy of \
+             the card, or the board becomes a new node"
         )));
     }
-    steps::take(state, &[Step::Move(FILE.into(), aside.clone().into())])?;
-    let text =
-        format!("{at} was damaged and has been moved to {aside} ({error:#}): this board is in no cluster");
-    tracing::error!("{text}");
-    repairs.push(text);
+
+    tracing::warn!(error = format!("{error:#}"), "reading {FILE} failed");
+    steps::take(state, &[Step::Move(FILE.into(), MOVED_AWAY.into())])?;
+    fsutil::repairs::record(
+        state,
+        "node.json of a board outside of any cluster was damaged, and was set aside",
+    );
     Ok(())
 }
 
@@ -256,10 +281,24 @@ pub(super) fn repair(state: &Path, repairs: &mut Vec<String>) -> anyhow::Result<
 /// # Errors
 /// If the disk can't be used.
 pub(super) fn settle(state: &Path) -> anyhow::Result<()> {
-    let is_outside = state.join(FILE).exists() && !SavedMembership::load(state)?.member;
-    if !is_outside || !PARTS.iter().any(|name| state.join(name).exists()) {
+    let Some(saved) = read(state)? else {
+        return Ok(());
+    };
+    if saved.member || !PARTS.iter().any(|name| state.join(name).exists()) {
         return Ok(());
     }
+
+    // One flipped bit in the word "member" reads as "not a member".
+    let is_verified = atomicfile::read(&state.join(FILE))?.is_some_and(|content| content.is_verified);
+    if !is_verified && ["raft", "tls"].iter().any(|name| state.join(name).exists()) {
+        tracing::warn!(
+            "{FILE} has no checksum and says that this board is no member: its keys and store are set aside"
+        );
+        let mut about = set_aside::about_now(state, Reason::Unusable, Timestamp::now());
+        about.stays_out = saved.left;
+        return set_aside::put(state, &about);
+    }
+
     tracing::info!("removing the leftovers of an ended or incomplete membership");
     steps::take(state, &PARTS.map(|name| Step::Remove(name.into())))
 }
@@ -316,9 +355,39 @@ mod tests {
         settle(state).unwrap();
         assert!(!remains(state));
         // A store without any `node.json` may be a person's last one.
-        std::fs::remove_file(state.join(FILE)).unwrap();
+        atomicfile::remove(&state.join(FILE)).unwrap();
         std::fs::create_dir(state.join("raft")).unwrap();
         settle(state).unwrap();
         assert!(state.join("raft").exists());
+    }
+
+    #[test]
+    fn a_flipped_bit_in_a_file_of_an_earlier_release_deletes_no_store() {
+        let dir = tempfile::tempdir().unwrap();
+        let state = dir.path();
+        member(state);
+        super::super::tests::replace(&state.join(FILE), r#"{"mdmber":true}"#);
+
+        repair(state).unwrap();
+        settle(state).unwrap();
+        let aside = set_aside::list(state).unwrap();
+        assert!(aside.len() == 1 && aside[0].store, "{aside:?}");
+    }
+
+    #[test]
+    fn a_missing_file_is_restored_unless_a_user_has_moved_it_away() {
+        let dir = tempfile::tempdir().unwrap();
+        let state = dir.path();
+        member(state);
+        std::fs::write(state.join(MOVED_AWAY), "of an earlier membership").unwrap();
+        repair(state).unwrap();
+
+        std::fs::remove_file(state.join(FILE)).unwrap();
+        repair(state).unwrap();
+        assert!(SavedMembership::load(state).unwrap().member);
+
+        std::fs::rename(state.join(FILE), state.join(MOVED_AWAY)).unwrap();
+        repair(state).unwrap();
+        assert!(!state.join(FILE).exists());
     }
 }

@@ -24,7 +24,7 @@ pub use listed::listed;
 pub use stores::{StoreAside, stores};
 
 /// The board's own key.
-const BOARD: &str = "board.json";
+const BOARD: &str = super::board::FILE;
 const FOLDER: &str = "set-aside";
 const ABOUT: &str = "about.json";
 const PART: &str = ".part";

@@ -38,6 +38,21 @@ pub(super) struct Journal {
     values: Values,
 }
 
+/// Refuses a journal that is missing or blank although the database names a lap. It would read as an empty lap, and the store would
+/// silently lack acknowledged entries.
+pub(super) fn check_not_lost(dir: &Path) -> Result<()> {
+    let is_lost = match std::fs::read(dir.join(FILE)) {
+        // A single block may be the torn first record.
+        Ok(bytes) => bytes.len() > BLOCK && bytes.iter().all(|byte| *byte == 0),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => true,
+        Err(error) => return Err(error.into()),
+    };
+    if is_lost {
+        return Err(Failure::Damaged("the journal is missing or blank".to_owned()));
+    }
+    Ok(())
+}
+
 impl Journal {
     /// Opens or creates the file in `dir`, and reads the records of a lap.
     pub fn open(dir: &Path, seal: Arc<dyn Seal>, reserve: Arc<Reserve>, lap: u64) -> Result<Self> {

@@ -102,6 +102,23 @@ fn only_the_last_record_may_be_torn() {
     assert!(matches!(after_damage(1), Err(OpenError::Corrupt(_))));
 }
 
+#[test]
+fn a_missing_or_blank_journal_is_no_empty_one() {
+    for is_missing in [true, false] {
+        let dir = tempfile::tempdir().unwrap();
+        let entries = [0, 1, 2, 3].map(|index| entry(1, index));
+        append_each(&open(dir.path(), 3).unwrap(), &entries);
+
+        let journal = dir.path().join(JOURNAL_FILE);
+        let blank = vec![0; std::fs::read(&journal).unwrap().len()];
+        std::fs::write(&journal, blank).unwrap();
+        if is_missing {
+            std::fs::remove_file(&journal).unwrap();
+        }
+        assert!(matches!(open(dir.path(), 3), Err(OpenError::Corrupt(_))));
+    }
+}
+
 /// The system before it must be able to read the store.
 #[test]
 fn a_system_on_trial_begins_no_journal() {

@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use tokio::sync::{Notify, watch};
 
-const MARK_FILE: &str = "mark.json";
+pub(crate) const MARK_FILE: &str = "mark.json";
 const EXPECTED_FILE: &str = "expected-marks.json";
 const RETIRED_FOLDER: &str = "retired-marks";
 

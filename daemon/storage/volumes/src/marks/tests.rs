@@ -85,7 +85,7 @@ async fn a_volume_from_before_a_backup_is_neither_mounted_nor_saved_nor_removed(
     let old = std::fs::read(board.path(MARK_FILE)).unwrap();
     board.volumes.advance_mark("db");
     board.report();
-    std::fs::write(board.path(MARK_FILE), old).unwrap();
+    atomicfile::write(&board.path(MARK_FILE), &old, atomicfile::PRIVATE).unwrap();
 
     // A backup must not let the old data catch up.
     board.volumes.advance_mark("db");

@@ -2,15 +2,18 @@
 
 use std::{net::Ipv4Addr, time::Duration};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use clap::ValueEnum;
 use lab::{
     Board, Lab,
-    faults::{hang, one_way},
+    faults::{
+        damage::{Damage, HEALABLE},
+        hang, one_way,
+    },
 };
 
 use super::large;
-use crate::verbs::random::below;
+use crate::verbs::random::{below, draw};
 
 /// As many boards as have addresses enough for new ones.
 pub const MOST_BOARDS: usize = 5;
@@ -83,6 +86,8 @@ pub enum Kind {
     Busy,
     /// A cable is away for up to five seconds
     Hiccup,
+    /// A board loses power, and a file of its state is damaged
+    DamagedFile,
 }
 
 /// The part of a board that a fault may silence.
@@ -118,6 +123,7 @@ impl Kind {
             Kind::LargeObjects => "large objects made by way of it",
             Kind::Hiccup => "cable away for a moment",
             Kind::Busy => "processors busy",
+            Kind::DamagedFile => "without power, and with a damaged file",
         }
     }
 
@@ -133,6 +139,7 @@ impl Kind {
             | Kind::LoseSent
             | Kind::LoseReceived
             | Kind::Power
+            | Kind::DamagedFile
             | Kind::PowerAll
             | Kind::SwapCards
             | Kind::Address
@@ -142,7 +149,10 @@ impl Kind {
 
     /// True if connections by a board can't outlive it: the board loses its kernel's state, or its address.
     pub fn ends_connections(self) -> bool {
-        matches!(self, Kind::Power | Kind::DiskReadOnly | Kind::Address) || self.is_everywhere()
+        matches!(
+            self,
+            Kind::Power | Kind::DamagedFile | Kind::DiskReadOnly | Kind::Address
+        ) || self.is_everywhere()
     }
 
     /// True if it happens to more than one board: other faults end before it begins.
@@ -175,7 +185,7 @@ pub fn begin(lab: &Lab, event: &Event) -> Result<()> {
         Kind::Cut | Kind::Hiccup => board.cut(),
         Kind::LoseSent => one_way::begin(board, one_way::Way::Sent),
         Kind::LoseReceived => one_way::begin(board, one_way::Way::Received),
-        Kind::Power => board.power_off(),
+        Kind::Power | Kind::DamagedFile => board.power_off(),
         Kind::PowerAll => lab.power_off_all(),
         Kind::Address => move_to(board, event.board, event.random),
         Kind::AddressAll => {
@@ -200,6 +210,7 @@ pub fn end(lab: &Lab, event: &Event) -> Result<()> {
     let board = lab.board(event.board);
     match event.kind {
         Kind::Kill | Kind::Stop | Kind::Power => board.start(),
+        Kind::DamagedFile => start_damaged(board, event.random),
         Kind::Hang => {
             hang::end(board);
             Ok(())
@@ -214,6 +225,22 @@ pub fn end(lab: &Lab, event: &Event) -> Result<()> {
         Kind::LargeObjects => large::remove(board),
         Kind::Address | Kind::AddressAll | Kind::DiskSlow | Kind::SwapCards | Kind::Busy => Ok(()),
     }
+}
+
+/// Starts a board that is off, with damage to one of the files that it can heal.
+fn start_damaged(board: &Board, random: u64) -> Result<()> {
+    // Its card is mounted only while it has power.
+    board.power_on()?;
+    let root = board.root().context("the board has no power")?;
+    let state = root.join(board.state_dir().strip_prefix("/")?);
+
+    let (name, needs_copy) = HEALABLE[below(draw(&[random, 0]), HEALABLE.len())];
+    let damage = Damage::ALL[below(draw(&[random, 1]), Damage::ALL.len())];
+    // A worker lacks some files, and a full card may have cost a file its copy.
+    if state.join(name).exists() && (!needs_copy || state.join("copies").join(name).exists()) {
+        damage.apply(&state.join(name), draw(&[random, 2]))?;
+    }
+    board.start()
 }
 
 /// Every board has thirty addresses of its own to move between.

@@ -13,7 +13,7 @@ pub enum Reason {
     Removed,
     /// Another membership was restored in its place.
     Replaced,
-    /// Its certificate was missing.
+    /// Its certificate or its `node.json` was missing or damaged.
     Unusable,
     /// This board's single-node cluster was unused, and the other boards have another cluster.
     Merged,
@@ -44,7 +44,7 @@ impl Reason {
             Self::Copy => "this card was a clone of the card in another running board",
             Self::Removed => "the managers had removed this node (docker node rm)",
             Self::Replaced => "another one was brought back in its place",
-            Self::Unusable => "its certificate was missing",
+            Self::Unusable => "its certificate or its node.json was missing or damaged",
             Self::Merged => {
                 "an unused single-node cluster of this board, which has since joined the other boards' cluster"
             }
