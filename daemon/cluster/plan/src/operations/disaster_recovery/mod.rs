@@ -229,7 +229,9 @@ fn has_survived(draft: &mut Draft<'_>, lost: &LostVolume) -> bool {
     };
     let now = draft.now;
     draft.edit_local_volume(&lost.name, |_, volume| {
-        volume.hand_over(Some(&old.node), (&new.node, &new.board), now)
+        volume.hand_over(Some(&old.node), (&new.node, &new.board), now);
+        // Both copies are the same files. With the card's ID, the old one would pass on its superseding when its node is removed.
+        volume.copy_entry(&old.node, &old.board).disk = None;
     });
     true
 }
