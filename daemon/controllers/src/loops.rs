@@ -36,6 +36,8 @@ pub enum Input {
     SetAside,
     /// The containers that hang.
     HungContainers,
+    /// The fault of containerd, and the images that are damaged.
+    EngineFaults,
     /// The hardware watchdog's status.
     Watchdog,
     /// On a manager, the store.
@@ -167,6 +169,14 @@ fn subscribe(backend: &Backend, manager: Option<&Manager>, inputs: &[Input]) -> 
                 stream::unfold(backend.runtime.volumes().clone(), changed).boxed()
             }
             Input::HungContainers => changes(backend.runtime.hung()),
+            Input::EngineFaults => {
+                let runtime = &backend.runtime;
+                stream::select(
+                    changes(runtime.containerd_fault()),
+                    changes(runtime.damaged_images()),
+                )
+                .boxed()
+            }
             Input::Watchdog => changes(backend.watchdog.subscribe()),
             Input::Store => changes(manager?.store().watch()),
             Input::AlertSettings => changes_of(manager?.store().watch(), |view| {

@@ -4,6 +4,7 @@ pub mod app_stores;
 pub mod cluster_events;
 pub mod conditions;
 pub mod data_disks;
+pub mod engine_faults;
 pub mod hangs;
 pub mod held_containers;
 pub mod held_volumes;

@@ -11,8 +11,13 @@ use model::{Condition, ConditionKind, Labels};
 use node::settings::Config;
 use runtime::Runtime;
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::watch;
+
+/// The socket and the root of the containerd on Bramble's image.
+const IMAGES_CONTAINERD: &str = "/run/containerd/containerd.sock";
+const IMAGES_CONTAINERD_ROOT: &str = "/var/lib/containerd";
 
 /// The parts that [`open`] has recovered.
 pub struct Opened {
@@ -94,6 +99,9 @@ fn containers(
     of_board: watch::Receiver<Labels>,
 ) -> runtime::Config {
     let has_image = paths.release().exists();
+    let is_images_containerd = has_image
+        && config.node.board_root == Path::new("/")
+        && config.containerd == Path::new(IMAGES_CONTAINERD);
     // The labels change when a slot is confirmed or rolled back, and when a cable is plugged in.
     let labels = move || {
         let mut all = of_board.borrow().clone();
@@ -102,6 +110,7 @@ fn containers(
     };
     runtime::Config {
         containerd: config.containerd.clone(),
+        containerd_root: is_images_containerd.then(|| IMAGES_CONTAINERD_ROOT.into()),
         own: config.node.run_dir.join("containerd"),
         state_dir: config.node.state_dir.clone(),
         run_dir: config.node.run_dir.clone(),

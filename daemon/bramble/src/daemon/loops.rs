@@ -10,10 +10,10 @@ use client::ApiClient;
 use controllers::image_sharing::boards_that_are_up;
 use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
-    alert_addresses, alerts, app_stores, cluster_events, conditions, data_disks, hangs, held_containers,
-    held_volumes, image_checks, image_names, images_of_copies, leaderless_alerts, leftover_volumes,
-    memory_pressure, moved_volumes, name_servers, operations, records, releases, remote, room, route_names,
-    sign_in, time_zone, usage_history,
+    alert_addresses, alerts, app_stores, cluster_events, conditions, data_disks, engine_faults, hangs,
+    held_containers, held_volumes, image_checks, image_names, images_of_copies, leaderless_alerts,
+    leftover_volumes, memory_pressure, moved_volumes, name_servers, operations, records, releases, remote,
+    room, route_names, sign_in, time_zone, usage_history,
 };
 use dataplane::Network;
 use deployer::{commits, newer_files};
@@ -86,6 +86,7 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_board("conditions in files",         &[Seconds(15)],               conditions::check_files);
     loops.on_board("memory pressure",             &[Seconds(10)],               memory_pressure::follow);
     loops.on_board("hangs",                       &[HungContainers],            hangs::follow);
+    loops.on_board("faults of the engine",        &[EngineFaults],              engine_faults::follow);
     loops.on_board("name servers",                &[Seconds(10)],               name_servers::follow);
     loops.on_board("time zone",                   &[Membership],                time_zone::follow);
 

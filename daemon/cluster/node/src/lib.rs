@@ -26,7 +26,6 @@ pub mod connections;
 mod copied_card;
 mod credentials;
 pub mod daemon_tasks;
-mod engine_fault;
 pub mod floating;
 pub mod gateway;
 mod join_key;

@@ -1,7 +1,9 @@
-//! Puts the fallback name servers in force while the board's name servers are the cluster itself, and silent.
+//! Passes the board's name servers on to its containers, and puts the fallback name servers in force while the board's are the cluster
+//! itself, and can't be relied on.
 
 use crate::Backend;
-use appliance::name_servers;
+use appliance::board::Files;
+use appliance::{name_servers, trials};
 use fsutil::threads::run_blocking;
 use futures::future::join_all;
 use node::Node;
@@ -16,38 +18,51 @@ use tokio::time::timeout;
 const KNOWN: &str = "own-name-servers.json";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Checks the name servers of a board that runs the image.
+/// Follows the board's name servers. Only a board that runs the image has a fallback.
 pub async fn follow(backend: Arc<Backend>, mut inputs: Inputs) {
-    let node = backend.node.clone();
-    let has_image = tokio::fs::try_exists(node.installer.paths().release())
-        .await
-        .unwrap_or(false);
-    if !has_image {
-        return;
-    }
+    let release = backend.node.installer.paths().release();
+    let has_image = tokio::fs::try_exists(release).await.unwrap_or(false);
     loop {
-        let (this, fallback) = (node.clone(), backend.fallback_dns.clone());
-        let own = run_blocking(move || own_servers(&this, &fallback))
-            .await
-            .unwrap_or_default();
-        let is_down = !own.is_empty() && !join_all(own.iter().copied().map(answers)).await.contains(&true);
-        let servers = if is_down {
-            backend.fallback_dns.clone()
-        } else {
-            Vec::new()
-        };
-        let paths = node.installer.paths().clone();
-        match run_blocking(move || name_servers::set_fallback(&paths, &servers)).await {
-            Ok(Ok(true)) if is_down => tracing::warn!(
-                ?own,
-                "the cluster's name server is down: asking the fallback servers"
-            ),
-            Ok(Ok(true)) => tracing::info!("the fallback name servers are no longer asked"),
-            Ok(Err(error)) => tracing::warn!(%error, "changing the fallback name servers failed"),
-            _ => {}
+        backend.runtime.follow_resolv_conf().await;
+        if has_image {
+            update_fallback(&backend).await;
         }
         inputs.changed().await;
     }
+}
+
+async fn update_fallback(backend: &Backend) {
+    let (node, fallback) = (backend.node.clone(), backend.fallback_dns.clone());
+    let own = run_blocking(move || own_servers(&node, &fallback))
+        .await
+        .unwrap_or_default();
+    let is_down = !own.is_empty() && !can_resolve(&backend.node, &own).await;
+
+    let servers = if is_down {
+        backend.fallback_dns.clone()
+    } else {
+        Vec::new()
+    };
+    let paths = backend.node.installer.paths().clone();
+    match run_blocking(move || name_servers::set_fallback(&paths, &servers)).await {
+        Ok(Ok(true)) if is_down => tracing::warn!(
+            ?own,
+            "the cluster's name server is down, or the clock is not set: asking the fallback servers too"
+        ),
+        Ok(Ok(true)) => tracing::info!("the fallback name servers are no longer asked"),
+        Ok(Err(error)) => tracing::warn!(%error, "changing the fallback name servers failed"),
+        _ => {}
+    }
+}
+
+/// With a wrong clock, a server that validates DNSSEC rejects all answers, also for the names of the time servers.
+async fn can_resolve(node: &Node, servers: &[IpAddr]) -> bool {
+    let files = Files::below(&node.config.board_root);
+    let is_clock_set = run_blocking(move || trials::is_clock_synchronized(&files)).await;
+    is_clock_set != Ok(Some(false))
+        && join_all(servers.iter().copied().map(answers))
+            .await
+            .contains(&true)
 }
 
 /// The board's name servers if all of them are the cluster's; else none. Blocks.

@@ -11,7 +11,7 @@ use std::time::Duration;
 /// A board's containers.
 #[async_trait]
 pub(crate) trait Containers: Send + Sync {
-    /// All containers.
+    /// All containers, or at least those with a process.
     async fn list(&self) -> Result<Vec<LocalContainer>, Error>;
 
     /// Stops a container's process gracefully, while its task counts as running.
@@ -38,6 +38,10 @@ pub(crate) trait Hold: Send {
 #[async_trait]
 impl Containers for Local {
     async fn list(&self) -> Result<Vec<LocalContainer>, Error> {
+        // Volumes must be able to leave a board whose containerd is broken.
+        if self.runs_nothing().await {
+            return Ok(Vec::new());
+        }
         self.containers().await
     }
 

@@ -170,7 +170,7 @@ pub(crate) async fn has_containers(client: &Client) -> Option<bool> {
 /// An unreadable record counts as missing.
 async fn load(config: &Config) -> Option<Choice> {
     let path = config.record.clone();
-    let read = tokio::task::spawn_blocking(move || atomicfile::read_json::<Record>(&path)).await;
+    let read = tokio::task::spawn_blocking(move || atomicfile::read_json_unverified::<Record>(&path)).await;
     match read.unwrap_or_else(|error| Err(error.into())) {
         Ok(record) => record.map(|record| record.containerd),
         Err(error) => {

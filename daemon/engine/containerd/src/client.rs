@@ -58,6 +58,7 @@ pub struct Client {
     channel: Channel,
     headers: Headers,
     socket: Option<Arc<Path>>,
+    state_dir: Option<Arc<Path>>,
 }
 
 /// A client of the containerd at a socket.
@@ -125,6 +126,25 @@ impl Client {
             channel,
             headers: Headers::default(),
             socket: None,
+            state_dir: None,
+        }
+    }
+
+    pub(crate) fn with_state_dir(self, state_dir: Option<&Path>) -> Self {
+        let state_dir = state_dir.map(Arc::from);
+        Self { state_dir, ..self }
+    }
+
+    /// The board's state folder, for what must outlast containerd's own state.
+    pub fn state_dir(&self) -> Option<&Path> {
+        self.state_dir.as_deref()
+    }
+
+    /// Counts a repair of containerd's files against the card.
+    pub async fn record_repair(&self, what: String) {
+        if let Some(state_dir) = self.state_dir.clone() {
+            // This fails only while the daemon shuts down.
+            let _ = fsutil::threads::run_blocking(move || fsutil::repairs::record(&state_dir, &what)).await;
         }
     }
 

@@ -3,11 +3,14 @@
 //! Ours is in a process group of its own, so that it and the containers' shims outlive this daemon; the next daemon finds it by
 //! its socket.
 
-use crate::Client;
 use crate::choice::{self, Choice};
 use crate::client::{answers, dial_later};
+use crate::crashes::{self, Crashes};
+use crate::service::{Service, Starter, Supervisor};
 use model::Backoff;
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
@@ -26,8 +29,6 @@ const MAX_LOG: u64 = 1 << 20;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// The growth of containerd's heap at which it collects garbage. Go's default of 100 takes 4 MB more with 20 containers.
 const GARBAGE_PERCENT: &str = "50";
-/// The number of characters quoted from its last line.
-const MAX_LINE: usize = 500;
 
 /// The places of containerd on this board.
 #[derive(Clone, Debug, Default)]
@@ -38,6 +39,8 @@ pub struct Config {
     pub own: PathBuf,
     /// The folder where our own keeps images and containers. It exists once our own was started.
     pub root: PathBuf,
+    /// The root of the system's containerd, if that is part of Bramble's image. No other system's is ever repaired.
+    pub root_on_image: Option<PathBuf>,
     /// The file that says which of the two this board uses.
     pub record: PathBuf,
     /// True if this board has containers already, in either containerd.
@@ -51,15 +54,30 @@ pub struct Config {
 ///
 /// # Errors
 /// The reason why no containerd is available.
-pub async fn connect(config: &Config) -> Result<Client, String> {
+pub async fn connect(config: &Config) -> Result<Service, String> {
+    let state_dir = config.record.parent();
     if let Some(client) = choice::machines(config).await? {
-        return Ok(client);
+        let starter = match config.root_on_image {
+            Some(_) => Starter::Image {
+                crashes: Crashes::default(),
+                counted: tokio::sync::Mutex::default(),
+            },
+            None => Starter::Foreign,
+        };
+        return Ok(Service {
+            client: client.with_state_dir(state_dir),
+            socket: config.socket.clone(),
+            root: config.root_on_image.clone().unwrap_or_default(),
+            starter,
+        });
     }
+
+    let supervisor = Arc::new(Supervisor::default());
     let socket = config.own.join("containerd.sock");
     let was_used = config.root.exists();
     let started = match answers(&socket).await {
         true => Ok(None),
-        false => start(config, &socket).await.map(Some),
+        false => start(config, &socket, &supervisor.crashes).await.map(Some),
     };
     let child = match started {
         Err(error) if was_used => {
@@ -69,13 +87,23 @@ pub async fn connect(config: &Config) -> Result<Client, String> {
         started => started?,
     };
     choice::save(config, Choice::Own).await;
-    tokio::spawn(supervise(config.clone(), socket.clone(), child));
+    tokio::spawn(supervise(
+        config.clone(),
+        socket.clone(),
+        child,
+        supervisor.clone(),
+    ));
     tokio::spawn(limit_log(config.own.join(LOG)));
-    Ok(dial_later(&socket))
+    Ok(Service {
+        client: dial_later(&socket).with_state_dir(state_dir),
+        socket,
+        root: config.root.clone(),
+        starter: Starter::Daemon(supervisor),
+    })
 }
 
 /// Starts our own, and waits until it answers, if that does not take too long.
-pub(crate) async fn start(config: &Config, socket: &Path) -> Result<Child, String> {
+pub(crate) async fn start(config: &Config, socket: &Path, crashes: &Crashes) -> Result<Child, String> {
     let path = config.own.join("config.toml");
     let failed = |error: std::io::Error| format!("{}: {error}", config.own.display());
     tokio::fs::create_dir_all(&config.own).await.map_err(failed)?;
@@ -92,6 +120,8 @@ pub(crate) async fn start(config: &Config, socket: &Path) -> Result<Child, Strin
         .arg(&path)
         .envs(config.search_path.iter().map(|folders| ("PATH", folders)))
         .env("GOGC", GARBAGE_PERCENT)
+        // Only the daemon may talk to systemd for its unit.
+        .env_remove("NOTIFY_SOCKET")
         .process_group(0)
         .stdin(std::process::Stdio::null())
         .stdout(log)
@@ -101,12 +131,10 @@ pub(crate) async fn start(config: &Config, socket: &Path) -> Result<Child, Strin
     let ready = async {
         while !answers(socket).await {
             if let Ok(Some(status)) = child.try_wait() {
-                let log = config.own.join(LOG);
-                let why = tokio::fs::read(&log).await.map(|log| last_line(&log));
+                let why = note_exit(config, status, crashes).await;
                 return Err(format!(
-                    "containerd exited immediately ({status}): {} (see {})",
-                    why.unwrap_or_default(),
-                    log.display()
+                    "containerd exited immediately ({status}): {why} (see {})",
+                    config.own.join(LOG).display()
                 ));
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -124,7 +152,7 @@ pub(crate) async fn start(config: &Config, socket: &Path) -> Result<Child, Strin
     Ok(child)
 }
 
-async fn supervise(config: Config, socket: PathBuf, mut child: Option<Child>) {
+async fn supervise(config: Config, socket: PathBuf, mut child: Option<Child>, supervisor: Arc<Supervisor>) {
     let mut backoff = BACKOFF;
     loop {
         let begun = Instant::now();
@@ -132,6 +160,9 @@ async fn supervise(config: Config, socket: PathBuf, mut child: Option<Child>) {
             Some(running) => {
                 let ended = running.wait().await;
                 tracing::warn!(?ended, "containerd exited");
+                if let Ok(status) = ended {
+                    note_exit(&config, status, &supervisor.crashes).await;
+                }
             }
             None => {
                 while answers(&socket).await {
@@ -139,8 +170,17 @@ async fn supervise(config: Config, socket: PathBuf, mut child: Option<Child>) {
                 }
             }
         }
-        tokio::time::sleep(restart_delay(&mut backoff, begun.elapsed())).await;
-        child = match start(&config, &socket).await {
+
+        let delay = restart_delay(&mut backoff, begun.elapsed());
+        if tokio::time::timeout(delay, supervisor.hurry.notified())
+            .await
+            .is_ok()
+        {
+            backoff.reset();
+        }
+
+        let _starting = supervisor.starting.lock().await;
+        child = match start(&config, &socket, &supervisor.crashes).await {
             Ok(child) => Some(child),
             Err(error) => {
                 tracing::error!(%error, "starting containerd failed, retrying");
@@ -150,11 +190,14 @@ async fn supervise(config: Config, socket: PathBuf, mut child: Option<Child>) {
     }
 }
 
-/// The last line of a log, where a program that exits immediately gives its reason.
-fn last_line(log: &[u8]) -> String {
-    let log = String::from_utf8_lossy(log);
-    let line = log.trim_end().lines().last().unwrap_or_default();
-    line.chars().take(MAX_LINE).collect()
+/// Counts an exit if it is a crash. Returns the reason that the log gives.
+async fn note_exit(config: &Config, status: ExitStatus, crashes: &Crashes) -> String {
+    let log = tokio::fs::read(config.own.join(LOG)).await;
+    let reason = crashes::reason(&log.unwrap_or_default());
+    if crashes::is_crash(status) {
+        crashes.note(reason.clone());
+    }
+    reason
 }
 
 /// Keeps the log short for as long as the daemon runs: its folder is in memory.
@@ -219,16 +262,6 @@ mod tests {
         let mut backoff = BACKOFF;
         let millis = [at_once, at_once, STABLE].map(|ran| restart_delay(&mut backoff, ran).as_millis());
         assert_eq!(millis, [400, 800, 200]);
-    }
-
-    #[test]
-    fn the_last_line_of_a_log_is_repeated() {
-        assert_eq!(
-            last_line(b"loading\ncontainerd: read-only\n\n"),
-            "containerd: read-only"
-        );
-        assert_eq!(last_line(b""), "");
-        assert_eq!(last_line(&[b'x'; 2 * MAX_LINE]).len(), MAX_LINE);
     }
 
     #[tokio::test]

@@ -41,11 +41,32 @@ pub async fn open_to_write(client: &Client, reference: &str) -> Result<Option<Fi
 /// # Errors
 /// As for [`open`].
 pub async fn open_committed(client: &Client, digest: &str) -> Result<Option<File>, Error> {
-    let name = digest.replace('/', "").replacen(':', "/", 1);
-    in_root(client, move |root| {
-        File::open(root.join("blobs").join(name)).map(Some)
-    })
-    .await
+    let path = path_of(digest);
+    in_root(client, move |root| File::open(root.join(path)).map(Some)).await
+}
+
+/// Replaces the damaged file of committed content. Its record and labels stay, and with them all that these keep.
+///
+/// # Errors
+/// If containerd can't be asked, or the file can't be written.
+pub async fn replace_committed(client: &Client, digest: &str, bytes: Vec<u8>) -> Result<(), Error> {
+    let path = path_of(digest);
+    let replace = move |root: &Path| atomicfile::write(&root.join(path), &bytes, 0o444).map(|()| None);
+    in_root(client, replace).await.map(drop)
+}
+
+/// Deletes the damaged file of committed content. containerd never overwrites a file, but writes a missing one when the content comes again.
+///
+/// # Errors
+/// As for [`replace_committed`].
+pub async fn delete_committed(client: &Client, digest: &str) -> Result<(), Error> {
+    let path = path_of(digest);
+    let delete = move |root: &Path| atomicfile::remove(&root.join(path)).map(|()| None);
+    in_root(client, delete).await.map(drop)
+}
+
+fn path_of(digest: &str) -> PathBuf {
+    Path::new("blobs").join(digest.replace('/', "").replacen(':', "/", 1))
 }
 
 async fn in_root(

@@ -50,7 +50,7 @@ impl Containerd {
             ..Config::default()
         };
         let socket = config.own.join("containerd.sock");
-        let process = engine::start(&config, &socket).await?;
+        let process = engine::start(&config, &socket, &crate::crashes::Crashes::default()).await?;
         let client = client::dial(&socket).await?;
         Ok(Self {
             client,

@@ -102,8 +102,8 @@ async fn a_board_with_images_goes_on_if_its_own_containerd_does_not_start() {
     };
     let new = connect(&config(file.join("root"))).await;
     assert!(new.is_err_and(|error| error.contains("not a directory")));
-    let client = connect(&config(file)).await.unwrap();
-    assert!(client.check().await.unwrap_err().is_temporary());
+    let service = connect(&config(file)).await.unwrap();
+    assert!(service.client().check().await.unwrap_err().is_temporary());
 }
 
 #[tokio::test]

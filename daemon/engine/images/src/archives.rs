@@ -111,10 +111,7 @@ pub(crate) async fn description(client: &Client, chain: &str) -> Result<Option<V
     let Some(description) = label(client, chain, LABEL).await? else {
         return Ok(None);
     };
-    match content::read(client, &description).await {
-        Err(Error::NotFound(_)) => Ok(None),
-        description => description.map(Some),
-    }
+    content::read_if_whole(client, &description).await
 }
 
 /// The archive of an unpacked layer, in the content store, if it was kept because it can't be made again.
@@ -126,6 +123,14 @@ pub(crate) async fn kept(client: &Client, chain: &str) -> Result<Option<Descript
         Some(archive) => content::layer(client, archive).await,
         None => Ok(None),
     }
+}
+
+/// The digest of the archive that was kept for an unpacked layer, whatever state that is in.
+///
+/// # Errors
+/// If containerd can't be asked.
+pub(crate) async fn kept_digest(client: &Client, chain: &str) -> Result<Option<String>, Error> {
+    label(client, chain, KEPT_LABEL).await
 }
 
 /// The digest that a label of an unpacked layer has.
@@ -183,7 +188,7 @@ pub(crate) async fn read_files(
 }
 
 /// Does some work with the folder that has the files of one layer alone.
-async fn with_folder<T>(
+pub(crate) async fn with_folder<T>(
     client: &Client,
     chain: &str,
     work: impl AsyncFnOnce(PathBuf) -> Result<T, Error>,

@@ -91,8 +91,29 @@ pub(crate) async fn stream_from(
     Ok(pieces.boxed())
 }
 
-/// Reads a small piece of content.
+/// Reads a small piece of content. If that is damaged, it counts as missing from then on, and [`put`] writes it again.
 pub(crate) async fn read(client: &Client, digest: &str) -> Result<Vec<u8>, Error> {
+    match read_unchecked(client, digest).await {
+        Ok(bytes) if digest.starts_with("sha256:") && digest_of(&bytes) != digest => {}
+        Err(Error::Fatal(text)) if text.contains("input/output error") => {}
+        read => return read,
+    }
+
+    containerd::ingest::delete_committed(client, digest).await?;
+    let what = format!("the part {digest:.19} of an image was damaged, and was deleted to be fetched again");
+    client.record_repair(what).await;
+    Err(Error::NotFound(format!("content {digest} was damaged")))
+}
+
+/// The same; none if the content is missing or damaged.
+pub(crate) async fn read_if_whole(client: &Client, digest: &str) -> Result<Option<Vec<u8>>, Error> {
+    match read(client, digest).await {
+        Err(Error::NotFound(_)) => Ok(None),
+        read => read.map(Some),
+    }
+}
+
+async fn read_unchecked(client: &Client, digest: &str) -> Result<Vec<u8>, Error> {
     let mut pieces = stream(client, digest).await?;
     let mut bytes = Vec::new();
     while let Some(piece) = pieces.next().await {
@@ -158,6 +179,9 @@ pub(crate) async fn put(
         };
         let data = futures::stream::iter([Ok(Bytes::from(bytes))]);
         return write(client, content, data).await;
+    }
+    if read_if_whole(client, &digest).await?.is_none() {
+        containerd::ingest::replace_committed(client, &digest, bytes).await?;
     }
     if labels.is_empty() {
         return Ok(());

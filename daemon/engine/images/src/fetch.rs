@@ -10,7 +10,10 @@ mod copy;
 mod damaged;
 mod layers;
 mod receive;
+mod repair;
 mod small;
+
+pub(crate) use repair::Failure;
 
 use crate::config::ImageConfig;
 use crate::layers::top_of;
@@ -40,6 +43,8 @@ pub(crate) struct Fetch<'a> {
     /// The image's name here.
     pub name: &'a str,
     pub platform: &'a Platform,
+    /// True if layers are fetched although they are here, because they are damaged.
+    pub is_repair: bool,
 }
 
 /// The lease of an image's fetch that begins now, and those that earlier tries may have left. One that an earlier release has made

@@ -274,6 +274,7 @@ impl Images {
             reference: &named.at(&meaning.digest),
             name: if is_free { full.as_str() } else { id },
             platform: other.as_ref().unwrap_or(&self.platform),
+            is_repair: false,
         };
         Box::pin(fetch.run_expecting(Some(id), labels)).await
     }

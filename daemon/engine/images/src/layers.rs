@@ -1,7 +1,7 @@
 //! Unpacked layers: containerd snapshots, named by their chain IDs.
 
-use crate::archives;
 use crate::extract::{Extracted, extract};
+use crate::{archives, mend};
 use bytes::Bytes;
 use containerd::{CARD_IS_FULL, Client, SNAPSHOTTER, ignore_exists, snapshot, status_error};
 use containerd_client::services::v1::snapshots::{CommitSnapshotRequest, PrepareSnapshotRequest};
@@ -136,7 +136,7 @@ impl NewLayer<'_> {
                 Source::Stream(archive, thread) => self.extract(archive, thread, &mounts).await?,
                 Source::Containerd(layer) => self.apply(layer, &mounts).await?,
             };
-            self.commit(written).await
+            self.commit(written, &mounts).await
         });
         let unpacked = unpacked.await;
         // Gone already if it was committed.
@@ -175,7 +175,7 @@ impl NewLayer<'_> {
         sync(mounts).await.map(|()| written)
     }
 
-    async fn commit(&self, (diff, labels): Written) -> Result<String, Error> {
+    async fn commit(&self, (diff, labels): Written, mounts: &[Mount]) -> Result<String, Error> {
         if self.expected.is_some_and(|expected| expected != diff) {
             return Err(Error::Fatal(format!(
                 "wrong diff id calculated on extraction \"{diff}\": the layer is corrupt"
@@ -186,15 +186,44 @@ impl NewLayer<'_> {
             snapshotter: SNAPSHOTTER.to_owned(),
             name: name.clone(),
             key: self.key.clone(),
-            labels,
+            labels: labels.clone(),
         };
         let committed =
             ignore_exists(self.client.snapshots().commit(commit).await).map_err(status_error("unpacking"))?;
-        if committed.is_none() {
-            // A concurrent unpack won, under its own lease.
-            snapshot::hold(self.client, &name).await?;
+        // The layer was here before, or a concurrent unpack won, under its own lease.
+        if committed.is_none() && snapshot::hold(self.client, &name).await? {
+            Box::pin(self.mend(&name, mounts, labels)).await?;
         }
         Ok(diff)
+    }
+
+    /// Replaces the damaged files of the layer that is here already with those that were just unpacked.
+    async fn mend(&self, name: &str, mounts: &[Mount], labels: HashMap<String, String>) -> Result<(), Error> {
+        let Some(fresh) = written_folder(mounts).map(PathBuf::from) else {
+            return Ok(());
+        };
+        let replaced = archives::with_folder(self.client, name, async |old| {
+            let thread = archives::thread().await?;
+            let replaced = thread.run(move || mend::replace_damaged(&fresh, &old)).await?;
+            replaced.map_err(|error| not_written(&error))
+        });
+        if let Some(first) = replaced.await? {
+            let what = format!(
+                "/{} in the image layer {name:.19} was damaged, and was replaced",
+                first.display()
+            );
+            self.client.record_repair(what).await;
+        }
+
+        // The archive may have been described or kept differently this time.
+        let before = snapshot::labels(self.client, name).await?;
+        if labels
+            .iter()
+            .any(|(label, value)| before.get(label) != Some(value))
+        {
+            snapshot::label(self.client, name, labels).await?;
+        }
+        Ok(())
     }
 }
 

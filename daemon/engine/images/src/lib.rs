@@ -8,6 +8,7 @@
 //!          ├─ push ── registry
 //!          ├─ load, save, commit, list (what users ask for) ── names (in the cluster's store)
 //!          ├─ builds (what BuildKit reads of images, and what it has built)
+//!          ├─ repair (of damaged layers) ── verify, mend; only_copies (what a repair of containerd would lose)
 //!          ├─ cleanup (what nobody needs goes) ── room
 //!          └─ records (names) ── layers (unpacked by extract), content (manifests, configs) ── containerd
 //! ```
@@ -38,14 +39,17 @@ mod list;
 mod load;
 mod manifest;
 mod meaning;
+mod mend;
 mod metadata;
 mod names;
 mod neighbours;
+mod only_copies;
 mod pace;
 mod platform;
 mod pull;
 mod push;
 mod records;
+mod repair;
 mod retry;
 mod room;
 mod runnable;
@@ -54,6 +58,7 @@ mod share;
 mod tar_split;
 mod transfers;
 mod turns;
+mod verify;
 
 pub use attempts::PullAttempts;
 pub use builds::{BuildContent, base_digest};
@@ -64,6 +69,7 @@ pub use distribution::{Resolved, Unconfirmed};
 pub use names::NameStore;
 pub use neighbours::{ContentRef, ContentStream, Held, Neighbour, Neighbours, Route, SharedImage, Turn};
 pub use registry::{Authority, Config, Credentials, Proxy, registry_of};
+pub use repair::Verdict;
 pub use room::{Space, Surplus};
 
 use bytes::Bytes;
@@ -115,6 +121,7 @@ pub struct Images {
     takers: Takers,
     pace: Arc<RateLimiter>,
     layer_sizes: Arc<LayerSizes>,
+    damage: Arc<repair::Damage>,
     /// For archives, which users may stream arbitrarily slowly.
     threads: ThreadPool,
     events: Arc<EventLog>,
@@ -142,6 +149,7 @@ impl Images {
             takers: Takers::default(),
             pace: Arc::new(RateLimiter::of_board()),
             layer_sizes: Arc::default(),
+            damage: Arc::default(),
             threads,
             events,
         }

@@ -106,6 +106,7 @@ impl Images {
             layers.push(layer.clone());
         }
         let (id, target) = records::create(client, config, &layers).await?;
+        self.damage.note_renewal(&id);
         self.give_names(client, &id, &target, &names).await?;
         Ok((id, names.iter().map(Reference::familiar).collect()))
     }

@@ -108,6 +108,18 @@ impl Images {
         target: &Descriptor,
         names: &[Reference],
     ) -> Result<(), Error> {
+        let named = self.record_names(client, id, target, names).await;
+        self.note_only_copies().await;
+        named
+    }
+
+    async fn record_names(
+        &self,
+        client: &Client,
+        id: &str,
+        target: &Descriptor,
+        names: &[Reference],
+    ) -> Result<(), Error> {
         let Some(first) = names.first() else {
             return records::put(client, id, target.clone(), records::users_labels(None)).await;
         };

@@ -76,6 +76,9 @@ impl Images {
             Some(id) => id,
             None => self.pull_digest(registry, reference, wanted, platform).await?.id,
         };
+        if self.damage.has(&after) {
+            Box::pin(self.repair_with(registry, &reference.to_string(), Some(&after))).await?;
+        }
         self.publish("pull", &after, &reference.familiar());
         let is_new = before.as_ref() != Some(&after);
         Ok((after, is_new))
@@ -112,6 +115,7 @@ impl Images {
             reference: &name.at(&wanted.digest),
             name: &name.to_string(),
             platform: platform.as_ref().unwrap_or(&self.platform),
+            is_repair: false,
         };
         Box::pin(fetch.run(labels)).await
     }

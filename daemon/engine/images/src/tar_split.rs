@@ -252,6 +252,64 @@ pub(crate) fn size(description: &[u8]) -> Result<u64> {
     Ok(size)
 }
 
+/// Checks that a folder has each entry of the described archive, and that links lead where they did. [`assemble`] only reads files with
+/// contents.
+///
+/// # Errors
+/// If an entry is not there as it was.
+pub(crate) fn check_entries(description: &[u8], files: &Root) -> Result<()> {
+    let mut archive = tar::Archive::new(Headers {
+        parts: parts(description),
+        part: Box::new(std::io::empty()),
+    });
+    for entry in archive.entries()? {
+        let entry = entry?;
+        let (folder, name) = split(&normal(&entry.path_bytes()));
+        let kind = entry.header().entry_type();
+        let is_unpacked = kind.is_file() || kind.is_dir() || kind.is_symlink() || kind.is_hard_link();
+        let Some(name) = name.filter(|name| is_unpacked && !name.as_bytes().starts_with(b".wh.")) else {
+            continue;
+        };
+
+        let folder = files.folder(&folder)?;
+        let path = folder.at(&name);
+        let found = std::fs::symlink_metadata(&path)?;
+        if kind.is_symlink()
+            && found.is_symlink()
+            && entry.link_name()?.as_deref() != Some(&*std::fs::read_link(&path)?)
+        {
+            return Err(ErrorKind::InvalidData.into());
+        }
+    }
+    Ok(())
+}
+
+/// A described archive with zeros for its files' contents.
+struct Headers<P> {
+    parts: P,
+    part: Box<dyn Read>,
+}
+
+impl<P: Iterator<Item = Result<Part>>> Read for Headers<P> {
+    fn read(&mut self, buffer: &mut [u8]) -> Result<usize> {
+        loop {
+            let count = self.part.read(buffer)?;
+            if count > 0 || buffer.is_empty() {
+                return Ok(count);
+            }
+            let Some(part) = self.parts.next().transpose()? else {
+                return Ok(0);
+            };
+            self.part = if part.r#type == SEGMENT {
+                let segment = BASE64_STANDARD.decode(part.payload).map_err(Error::other)?;
+                Box::new(std::io::Cursor::new(segment))
+            } else {
+                Box::new(std::io::repeat(0).take(part.size))
+            };
+        }
+    }
+}
+
 fn parts(description: &[u8]) -> impl Iterator<Item = Result<Part>> {
     let lines = BufReader::new(GzDecoder::new(description)).split(b'\n');
     lines.map(|line| Ok(serde_json::from_slice(&line?)?))

@@ -38,6 +38,23 @@ pub(crate) fn members(group: &str) -> BTreeSet<i32> {
     processes(&listed.unwrap_or_default()).map(Pid::as_raw).collect()
 }
 
+/// True if no container of this board has a process. Needs no containerd. Blocks.
+pub(crate) fn is_idle() -> bool {
+    let mut groups = Vec::from(
+        ["", "/pids", "/memory"].map(|hierarchy| PathBuf::from(format!("{ROOT}{hierarchy}/bramble"))),
+    );
+    while let Some(group) = groups.pop() {
+        match fs::read_to_string(group.join("cgroup.procs")) {
+            Ok(listed) if listed.is_empty() => {}
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+            _ => return false,
+        }
+        let entries = fs::read_dir(group).into_iter().flatten().flatten();
+        groups.extend(entries.map(|entry| entry.path()).filter(|path| path.is_dir()));
+    }
+    true
+}
+
 /// The processes of a `cgroup.procs`. Those of other namespaces are listed as 0, which to `kill` means the daemon's own group.
 fn processes(listed: &str) -> impl Iterator<Item = Pid> {
     let numbers = listed.lines().filter_map(|line| line.parse().ok());

@@ -9,6 +9,8 @@ use std::sync::Arc;
 pub struct Config {
     /// The socket of a containerd that may be running already.
     pub containerd: PathBuf,
+    /// The root of that containerd, if it is part of Bramble's image and may be repaired.
+    pub containerd_root: Option<PathBuf>,
     /// The folder of our own containerd while it runs, if there is no other.
     pub own: PathBuf,
     /// The folder of what must last.

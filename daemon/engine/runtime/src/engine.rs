@@ -3,6 +3,7 @@
 use crate::config::Config;
 use crate::creations::Creations;
 use crate::exec_store::ExecStore;
+use crate::failing_images::FailingImages;
 use crate::hangs::Hangs;
 use crate::health_status::HealthStatuses;
 use crate::holds::Holds;
@@ -11,6 +12,8 @@ use crate::logs::Logs;
 use crate::oci::{Places, SysInfo};
 use crate::oci_runtime::OciRuntime;
 use crate::paused::PausedNote;
+use crate::recovery::Recovery;
+use crate::resolv_confs::ResolvConfs;
 use crate::route_hosts::RouteHosts;
 use crate::secrets::SecretCache;
 use crate::shims::Shims;
@@ -30,7 +33,9 @@ use volumes::Volumes;
 /// containerd and all that is kept of containers beside it.
 pub(crate) struct Engine {
     pub client: Client,
+    pub recovery: Recovery,
     pub images: Images,
+    pub failing_images: FailingImages,
     pub network: Arc<dyn Networking>,
     pub logs: Logs,
     pub events: Arc<EventLog>,
@@ -39,6 +44,7 @@ pub(crate) struct Engine {
     pub holds: Holds,
     pub locks: ContainerLocks,
     pub paused: PausedNote,
+    pub resolv_confs: ResolvConfs,
     pub route_hosts: RouteHosts,
     pub secrets: SecretCache,
     pub starts: Starts,

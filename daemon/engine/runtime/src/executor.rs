@@ -8,6 +8,7 @@ use crate::engine::Engine;
 use crate::exec_store::ExecStore;
 use crate::exit_status::ExitStatus;
 use crate::facts;
+use crate::failing_images::{self, FailingImages};
 use crate::hangs::{Hangs, Hung};
 use crate::health_status::HealthStatuses;
 use crate::holds::Holds;
@@ -18,6 +19,8 @@ use crate::oci::SysInfo;
 use crate::oci_runtime::OciRuntime;
 use crate::oom;
 use crate::paused::PausedNote;
+use crate::recovery::{self, Recovery};
+use crate::resolv_confs::ResolvConfs;
 use crate::route_hosts::RouteHosts;
 use crate::secrets::SecretCache;
 use crate::shims::Shims;
@@ -25,7 +28,7 @@ use crate::sleep::{self, Sleep};
 use crate::standalone::StandaloneController;
 use crate::starts::Starts;
 use async_trait::async_trait;
-use containerd::{Client, lease};
+use containerd::{Service, lease};
 use exec::events::EventLog;
 use exec::{Controller, Error, Executor, File, LogStream, Networking, VolumeMounts};
 use fsutil::threads::{ThreadPool, run_blocking};
@@ -68,7 +71,8 @@ impl Runtime {
         network: Arc<dyn Networking>,
         replicated: watch::Receiver<VolumeMounts>,
     ) -> Result<Self, OpenError> {
-        let client = connect(&config).await?;
+        let service = connect(&config).await?;
+        let client = service.client().clone();
         let sysinfo = read_sysinfo(client.pid().await);
         let platform = facts::platform();
         let board = TemplateBoard {
@@ -101,7 +105,9 @@ impl Runtime {
         );
         let engine = Engine {
             images,
+            failing_images: FailingImages::default(),
             client,
+            recovery: Recovery::new(service),
             network,
             logs: Logs::start(ExitStatus::exists),
             events,
@@ -110,6 +116,7 @@ impl Runtime {
             holds: Holds::default(),
             locks: ContainerLocks::default(),
             paused: PausedNote::new(&config.run_dir),
+            resolv_confs: ResolvConfs::default(),
             route_hosts: RouteHosts::default(),
             secrets: SecretCache::default(),
             starts: Starts::default(),
@@ -127,6 +134,8 @@ impl Runtime {
         };
         let engine = Arc::new(engine);
         tokio::spawn(oom::watch(engine.client.clone(), Arc::downgrade(&engine)));
+        tokio::spawn(recovery::follow(engine.clone()));
+        tokio::spawn(failing_images::follow(engine.clone()));
         Ok(Self { engine })
     }
 
@@ -164,21 +173,22 @@ impl Runtime {
 }
 
 /// Connects to containerd, or starts our own.
-async fn connect(config: &Config) -> Result<Client, OpenError> {
+async fn connect(config: &Config) -> Result<Service, OpenError> {
     let containers = config.state_dir.join("containers");
     let has_containers = move || std::fs::read_dir(containers).is_ok_and(|mut all| all.next().is_some());
     let places = containerd::Config {
         socket: config.containerd.clone(),
         own: config.own.clone(),
         root: config.state_dir.join("containerd"),
+        root_on_image: config.containerd_root.clone(),
         search_path: None,
         record: config.state_dir.join("containerd.json"),
         has_containers: run_blocking(has_containers).await.unwrap_or(false),
     };
-    let client = containerd::connect(&places).await;
-    let client = client.map_err(OpenError::Containerd)?;
-    tokio::spawn(lease::limit_ages(client.clone()));
-    Ok(client)
+    let service = containerd::connect(&places).await;
+    let service = service.map_err(OpenError::Containerd)?;
+    tokio::spawn(lease::limit_ages(service.client().clone()));
+    Ok(service)
 }
 
 /// Reads what the kernel can do for containers, and warns if it can't limit or watch their memory.
@@ -240,6 +250,7 @@ impl Executor for Runtime {
     }
 
     async fn ready(&self) -> Result<(), Error> {
+        self.engine.recovery.wait_until_usable().await?;
         self.engine.client.check().await
     }
 

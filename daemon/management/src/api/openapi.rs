@@ -19,6 +19,7 @@ pub(super) struct Details {
 /// Routes for which clients have no function: the least role, the method, the path, and the purpose.
 const OTHER_ROUTES: &str = "\
 admin POST /bramble/board/blink | As `/bramble/nodes/{id}/blink`, for the board that is asked.
+admin POST /bramble/board/repair | As `/bramble/nodes/{id}/repair`, for the board that is asked.
 admin POST /bramble/board/restart | As `/bramble/nodes/{id}/restart`, for the board that is asked.
 admin POST /bramble/board/shutdown | As `/bramble/nodes/{id}/shutdown`, for the board that is asked.
 admin POST /bramble/board/update | As `/bramble/nodes/{id}/update`, for the board that is asked.

@@ -5,6 +5,7 @@ mod boot_disks;
 mod checks;
 pub(super) mod cluster;
 mod cuts;
+mod healing;
 mod home;
 mod imager;
 mod old_eeprom;
@@ -77,6 +78,8 @@ pub enum Part {
     Wifi,
     /// Power cuts during the first boot and later boots: the next boot succeeds
     Cuts,
+    /// A shutdown waits for a program that needs a minute, and containerd's damaged database heals after a power cut
+    Healing,
     /// `bramble update` from A to B; a broken version rolls back, and a foreign signature is rejected
     Update,
     /// `bramble update` of a bundle that the board reads from a URL
@@ -154,6 +157,7 @@ impl Part {
             Part::Status => status::status(task, story),
             Part::Wifi => wifi::wifi(task, story),
             Part::Cuts => cuts::cuts(task, story),
+            Part::Healing => healing::healing(task, story),
             Part::Update => update::update(task, story),
             Part::UpdateUrl => update::update_url(task, story),
             Part::OldEeprom => old_eeprom::old_eeprom(task, story),

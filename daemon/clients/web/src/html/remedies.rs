@@ -99,6 +99,10 @@ fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Reme
     Some(match action {
         Action::Balance => balance(view, id)?,
         Action::FreeSpace | Action::MoveVolumes => full::remedies(view, condition, target, id),
+        Action::RepairBoard => {
+            let loss = "The board loses what this warning names, and fetches its other images again. All volumes stay.";
+            Target(&to("nodes"), &[]).confirm(id, loss, ("repair", "Repair the board"))
+        }
         Action::UseDisk => Target(&to("disks"), &[("disk", target)]).buttons(id, &[("use", "Use it again")]),
         Action::ForgetDisk => storage::forgetting(view, id, &subject.id, target),
         Action::ContinueApp => {

@@ -6,7 +6,7 @@ use super::moving::Moved;
 use crate::command::{self, Answer, Command};
 use crate::node::{changed, subscribe};
 use crate::status::LocalNodeState;
-use crate::{candidates, clock, copied_card, engine_fault, lock};
+use crate::{candidates, clock, copied_card, lock};
 use agent::{Ended, NodeInfo, Worker};
 use appliance::conditions::Source;
 use model::errdefs::Error;
@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// The timeout for the other managers to remove a leaving manager.
@@ -25,14 +26,15 @@ const TASKS_TIMEOUT: Duration = Duration::from_secs(40);
 /// How long to wait for the board's tasks to resume before acting as a manager without them. Starting earlier would skip asking the
 /// leader whether the card was rolled back.
 const TAKE_UP_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long to wait for a containerd that has no known fault. Its tasks then resume without it, so that the board opens its session.
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(45);
 /// The retry interval for a failing disk.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Sources of conditions that only a member checks. Their conditions end with the membership.
-const SOURCES_OF_MEMBER: [Source; 9] = [
+const SOURCES_OF_MEMBER: [Source; 8] = [
     Source::Store,
     Source::Assignments,
-    Source::Containerd,
     Source::Clock,
     Source::Life,
     Source::JoinKey,
@@ -177,12 +179,11 @@ impl Parts {
             never = lock::keep(&node.board.state, &self.credentials, node.manager.clone()) => match never {},
             never = self.follow_fault(tasks.fault()) => match never {},
             never = self.report_unlisted(&tasks) => match never {},
-            never = engine_fault::follow(&*self.engine.executor, &node.conditions) => match never {},
             never = clock::follow(node, clock_ahead) => match never {},
         }
     }
 
-    /// Resumes the tasks saved on disk, waiting indefinitely for the disk and containerd; `None` at shutdown.
+    /// Resumes the tasks saved on disk, waiting indefinitely for the disk, and a while for containerd; `None` at shutdown.
     async fn open_tasks(
         &self,
         commands: &mut mpsc::Receiver<Command>,
@@ -195,11 +196,21 @@ impl Parts {
             boot: self.node.board.boot.clone(),
             now: Arc::new(move || clock.now()),
         };
+        let deadline = Instant::now() + ENGINE_TIMEOUT;
         loop {
-            let obstacle = match self.engine.executor.ready().await {
+            let engine = shutdown
+                .run_until_cancelled(self.wait_for_engine(deadline))
+                .await?;
+            let obstacle = match engine {
                 Err(error) => Condition::new(ConditionKind::NotReady, error.to_string()),
                 Ok(()) => match Worker::open(config.clone(), self.engine.clone()).await {
                     Ok(tasks) => {
+                        if tasks.found_damage() {
+                            let what = "the list of this board's tasks was damaged, and is fetched again";
+                            tokio::task::block_in_place(|| {
+                                fsutil::repairs::record(&self.node.board.state, what)
+                            });
+                        }
                         self.status.explain(None);
                         return Some(tasks);
                     }
@@ -226,9 +237,22 @@ impl Parts {
         }
     }
 
-    /// Joins the quorum even if this board's tasks can't be resumed for a long time. If containerd were broken on the only manager, or
-    /// on all managers after an update, the cluster would otherwise have no leader: nothing could be changed, and no board would take
-    /// over the tasks.
+    /// Fails while containerd is worth waiting for. A board that can't run containers still needs its session: to tell the cluster why, and
+    /// to let its volumes leave.
+    async fn wait_for_engine(&self, deadline: Instant) -> Result<(), exec::Error> {
+        let mut conditions = self.node.conditions.subscribe();
+        let has_fault = |all: &Vec<Condition>| all.iter().any(|one| one.kind == ConditionKind::Containerd);
+        let ready = tokio::select! {
+            ready = self.engine.executor.ready() => ready,
+            true = async { conditions.wait_for(has_fault).await.is_ok() } => return Ok(()),
+        };
+
+        let is_over = has_fault(&conditions.borrow()) || Instant::now() >= deadline;
+        if is_over { Ok(()) } else { ready }
+    }
+
+    /// Joins the quorum even if this board's tasks can't be resumed for a long time. If the disk failed on the only manager, the cluster
+    /// would otherwise have no leader: nothing could be changed, and no board would take over the tasks.
     async fn manage_without_tasks(&self) -> Infallible {
         tokio::time::sleep(TAKE_UP_TIMEOUT).await;
         if *self.node.state.borrow() == LocalNodeState::Locked {

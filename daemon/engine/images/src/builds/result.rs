@@ -88,7 +88,10 @@ impl BuildContent {
         let mut parent = String::new();
         for (layer, diff) in manifest.layers().iter().zip(&diffs) {
             let chain = chain_id(&parent, diff);
-            if !snapshot::hold(client, &chain).await? {
+            // Unpacking a layer again repairs it.
+            let may_repair =
+                self.images.damage.has(&id) && content::has(client, layer.digest().as_ref()).await?;
+            if !snapshot::hold(client, &chain).await? || may_repair {
                 let archive = self.archive(client, layer, diff).await?;
                 unpack(client, &archive, &parent, Some(diff)).await?;
             }
@@ -104,6 +107,7 @@ impl BuildContent {
             content::label(client, id.clone(), keeps_layers).await?;
         }
         content::label(client, target.digest.clone(), keeps).await?;
+        self.images.damage.note_renewal(&id);
         self.images.give_names(client, &id, &target, names).await?;
         Ok(id)
     }

@@ -6,7 +6,6 @@ use crate::content::{self, NewContent};
 use crate::neighbours::{ContentRef, Giver, Offers, Turn, choices, timeout_for};
 use crate::retry;
 use crate::transfers::{Part, Progress};
-use containerd::snapshot;
 use containerd_client::types;
 use exec::Error;
 use futures::StreamExt as _;
@@ -86,7 +85,7 @@ impl Fetch<'_> {
         let mut may_be_slow = self.registry.is_none();
         let mut busy_since: Option<Instant> = None;
         loop {
-            if snapshot::hold(self.client, layer.chain).await? {
+            if self.has_layer(layer.chain).await? {
                 part.set(1, 1);
                 return Ok(None);
             }

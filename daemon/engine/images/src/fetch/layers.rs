@@ -32,9 +32,9 @@ pub(super) struct Layer<'a> {
     pub descriptor: &'a Descriptor,
     /// Its name among unpacked layers, and that of the one below.
     pub chain: &'a str,
-    below: &'a str,
+    pub below: &'a str,
     /// The digest of its archive, unpacked.
-    diff: &'a str,
+    pub diff: &'a str,
 }
 
 impl Layer<'_> {
@@ -101,6 +101,11 @@ impl Fetch<'_> {
             unpacked = &mut unpacking => unpacked?,
         }
         Ok(chain.last().cloned().unwrap_or_default())
+    }
+
+    /// True if a layer needs no archive any more. The lease holds it then.
+    pub(super) async fn has_layer(&self, chain: &str) -> Result<bool, Error> {
+        Ok(!self.is_repair && snapshot::hold(self.client, chain).await?)
     }
 
     /// The number of layers, from the lowest on, that are here unpacked. The lease holds the topmost of them, and that all below.

@@ -4,7 +4,6 @@ use super::Fetch;
 use crate::content::{self, NewContent};
 use crate::layers::not_written;
 use bytes::Bytes;
-use containerd::snapshot;
 use exec::Error;
 use futures::{Stream, StreamExt as _};
 use std::io::SeekFrom;
@@ -35,7 +34,7 @@ impl Fetch<'_> {
             return Ok(false);
         }
         drop(self.unpacking(chain).lock.lock().await);
-        if snapshot::hold(self.client, chain).await? {
+        if self.has_layer(chain).await? {
             // The plain archive had the digest that the image's config names, so containerd need not hash and sync this one.
             return content::discard(self.client, new.digest).await.map(|()| true);
         }

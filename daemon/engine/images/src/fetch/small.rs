@@ -24,8 +24,10 @@ impl Fetch<'_> {
     pub(super) async fn small(&self, digest: &str, kind: Kind) -> Result<Vec<u8>, Error> {
         let transfer = self.transfers.of(digest);
         let _alone = transfer.lock.lock().await;
-        if content::hold(self.client, digest).await? {
-            return content::read(self.client, digest).await;
+        if content::hold(self.client, digest).await?
+            && let Some(bytes) = content::read_if_whole(self.client, digest).await?
+        {
+            return Ok(bytes);
         }
         let (bytes, turn) = match self.sources.small(digest).await {
             Some(bytes) => (bytes, None),

@@ -217,6 +217,9 @@ impl Controller for Container {
 
     async fn terminate(&self) -> Result<(), Error> {
         self.end_sleep().await?;
+        if self.engine.recovery.runs_nothing().await {
+            return self.clean_up().await;
+        }
         // It is killed also if its state is not known.
         if matches!(
             self.process().await,

@@ -66,6 +66,7 @@ impl Container {
                 self.publish(&format!("health_status: {status}"), &[]);
             }
             if let Err(reason) = verdict {
+                self.engine.failing_images.note_failure(&self.task);
                 return Error::Fatal(reason);
             }
             if health.well && until_well {

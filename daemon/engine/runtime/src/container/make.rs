@@ -33,9 +33,13 @@ const INITS: [&str; 3] = [
 impl Container {
     /// Makes all of it. What an earlier try has made is made anew, but for its root file system.
     pub async fn make(&self) -> Result<(), Error> {
+        self.engine.recovery.wait_until_usable().await?;
         match Box::pin(self.make_unredacted()).await {
             Ok(()) => Ok(()),
-            Err(error) => Err(self.redacted(error).await),
+            Err(error) => {
+                self.engine.failing_images.note_failure(&self.task);
+                Err(self.redacted(error).await)
+            }
         }
     }
 
@@ -273,23 +277,16 @@ impl Container {
         let default = ContainerSpec::default();
         let container = parts.task.spec.container_spec.as_ref().unwrap_or(&default);
         let (run, folder, task) = (self.run_folder(), self.folder(), self.task.clone());
-        let (hosts, resolvers) = match parts.joined {
-            Joined::Other(other) => {
-                let read = |name| tokio::fs::read_to_string(other.folder.join(name));
-                let (hosts, resolvers) = tokio::join!(read("hosts"), read("resolv.conf"));
-                (hosts.unwrap_or_default(), resolvers.unwrap_or_default())
-            }
+        let hosts = match parts.joined {
+            Joined::Other(other) => tokio::fs::read_to_string(other.folder.join("hosts"))
+                .await
+                .unwrap_or_default(),
             _ => {
-                let hosts = tokio::fs::read_to_string("/etc/hosts").await;
-                let resolvers = tokio::fs::read_to_string("/etc/resolv.conf").await;
-                let (hosts, resolvers) = (hosts.unwrap_or_default(), resolvers.unwrap_or_default());
-                let own_network = parts.network.is_some();
-                (
-                    oci::hosts(parts, container, &hosts),
-                    oci::resolv_conf(container, &resolvers, own_network),
-                )
+                let boards = tokio::fs::read_to_string("/etc/hosts").await;
+                oci::hosts(parts, container, &boards.unwrap_or_default())
             }
         };
+        let dns = container.dns_config.clone();
         let stop_signal = parts.image.config.stop_signal.clone().unwrap_or_default();
         let files = [
             (run.join("hosts"), hosts),
@@ -297,7 +294,6 @@ impl Container {
                 run.join("hostname"),
                 format!("{}\n", oci::hostname(parts, container)),
             ),
-            (run.join("resolv.conf"), resolvers),
             (folder.join("stop-signal"), stop_signal),
             (folder.join(docker_layout::MOUNT_ID), String::new()),
         ];
@@ -308,6 +304,10 @@ impl Container {
             std::fs::create_dir_all(&folder)?;
             for (path, text) in files {
                 std::fs::write(path, text)?;
+            }
+            match &joined {
+                Joined::Other(other) => engine.resolv_confs.copy(&other.folder, &run)?,
+                _ => engine.resolv_confs.create(&run, dns, has_own_network)?,
             }
             let is_on_boards_network = match joined {
                 Joined::Usual => !has_own_network,

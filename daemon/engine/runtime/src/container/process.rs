@@ -39,6 +39,9 @@ impl Container {
     /// [`Error::Temporary`] also if containerd does not know the state.
     pub async fn process(&self) -> Result<Option<(State, u32)>, Error> {
         self.engine.creations.wait(&self.id).await;
+        if self.engine.recovery.runs_nothing().await {
+            return Ok(None);
+        }
         let request = GetRequest {
             container_id: self.id.clone(),
             exec_id: String::new(),
@@ -140,6 +143,7 @@ impl Container {
             error: String::new(),
         };
         self.engine.shims.note_exit(&self.task, &ended);
+        self.engine.failing_images.note_exit(&self.task, &ended);
         // A subscriber may immediately inspect or restart the container: so publish last, but also if the future is dropped.
         let publish = PublishEnd(self, &ended);
         let (kept, folder) = (ended.clone(), self.folder());
@@ -198,6 +202,9 @@ impl Container {
 
     /// Deletes containerd's task and the control group. False if there was no task.
     pub(super) async fn delete_task(&self) -> Result<bool, Error> {
+        if self.engine.recovery.runs_nothing().await {
+            return Ok(false);
+        }
         let request = DeleteTaskRequest {
             container_id: self.id.clone(),
         };

@@ -5,12 +5,15 @@ use containerd::{SNAPSHOTTER, ignore_exists, snapshot, status_error};
 use containerd_client::services::v1::snapshots::PrepareSnapshotRequest;
 use containerd_client::types::Mount;
 use exec::Error;
-use images::{Credentials, Image};
+use images::{Credentials, Image, Verdict};
 use model::FileKey;
 use std::collections::HashMap;
+use std::time::Duration;
 
 /// The number of attempts to get an image that is being removed concurrently.
 const TRIES: usize = 5;
+/// The timeout for a manager to send credentials for a repair. Other boards and public registries need none.
+const CREDENTIALS_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Container {
     /// The mounts that make up its root.
@@ -85,6 +88,16 @@ impl Container {
         let removed = snapshot::try_remove(client, self.id.clone()).await;
         removed.map_err(status_error("root file system"))?;
         Ok(false)
+    }
+
+    /// Verifies its image, and fetches the damaged parts again.
+    pub(crate) async fn repair_image(&self, name: &str) -> Result<Verdict, Error> {
+        let record = self.engine.client.record(&self.id).await?;
+        let id = record.and_then(|mut record| record.labels.remove(IMAGE_LABEL));
+        let credentials = tokio::time::timeout(CREDENTIALS_TIMEOUT, self.credentials(name)).await;
+        let credentials = credentials.ok().and_then(Result::ok).flatten();
+
+        self.engine.images.repair(name, id.as_deref(), credentials).await
     }
 
     /// The service's credentials, if they are for the registry of this image.

@@ -71,6 +71,7 @@ impl Container {
     /// # Errors
     /// [`Error::Fatal`] if there is no such program, or it can't be started.
     pub async fn run(&self) -> Result<(), Error> {
+        self.engine.recovery.wait_until_usable().await?;
         Box::pin(self.take_over_volumes()).await?;
         Box::pin(self.copy_configs()).await?;
         self.attach().await?;
@@ -118,6 +119,7 @@ impl Container {
         .await;
         run_blocking(move || drop(subpaths)).await?;
         if let Err(status) = started {
+            self.engine.failing_images.note_failure(&self.task);
             let status = Status::new(status.code(), self.redactor().await.redact(status.message()));
             if let Err(error) = self.clean_up().await {
                 tracing::debug!(%error, "cleaning up after a failed start failed");

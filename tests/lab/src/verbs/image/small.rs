@@ -141,6 +141,8 @@ fn falls_back(machine: &Machine) -> Result<()> {
             "53",
         ])
         .ok()?;
+    // The fallback also stays until the clock is set, and the lab has no time server.
+    machine.sh("touch /run/systemd/timesync/synchronized").ok()?;
     prints(machine, "resolvectl dns | grep -x Global:", "Global")?;
     machine
         .sh("getent -s dns hosts localhost && resolvectl revert eth0 && docker rm --force dns")

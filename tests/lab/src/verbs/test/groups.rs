@@ -142,6 +142,7 @@ const IMAGE: &[Piece] = &[
     piece("image-imager", 10, &[&IMAGE_BUILD], Image(&["imager"])),
     piece("image-status", 11, &[&IMAGE_BUILD], Image(&["status"])),
     piece("image-wifi", 8, &[&IMAGE_BUILD], Image(&["wifi"])),
+    piece("image-healing", 8, &[&IMAGE_BUILD], Image(&["healing"])),
     piece("image-cuts", 18, &[&IMAGE_BUILD], Image(&["cuts"])),
     piece("image-home", 23, BOTH_BUILDS, Image(&["home"])),
     piece(
