@@ -2,7 +2,9 @@
 
 use crate::Adapter;
 use async_trait::async_trait;
+use controllers::OwnBoard;
 use controllers::access::data_disks::describe;
+use management::{BoardStep, ResetPlan};
 use model::{DataDisk, DiskAction};
 use server::Error;
 use server::backend::hardware::Hardware;
@@ -11,8 +13,15 @@ use tokio::time::Instant;
 
 /// The time for which the LED blinks: long enough to walk to the board.
 const BLINK_TIME: Duration = Duration::from_secs(30);
-/// All boards are asked within this time. They then stop together, so no task moves to a board that is about to stop.
-const SHUTDOWN_DELAY: Duration = Duration::from_secs(3);
+
+impl Adapter {
+    fn own_board(&self) -> OwnBoard {
+        OwnBoard {
+            node: self.backend.node.clone(),
+            runtime: self.backend.runtime.clone(),
+        }
+    }
+}
 
 #[async_trait]
 impl Hardware for Adapter {
@@ -58,22 +67,19 @@ impl Hardware for Adapter {
     }
 
     async fn shut_down(&self) -> Result<(), Error> {
-        let paths = self.backend.node.installer.paths().clone();
-        if !tokio::fs::try_exists(paths.release()).await.unwrap_or(false) {
-            return Err(Error::Unimplemented(
-                "this machine does not run Bramble's image: shut it down yourself".to_owned(),
-            ));
-        }
-        tracing::info!("shutting down at a user's request");
-        tokio::spawn(async move {
-            tokio::time::sleep(SHUTDOWN_DELAY).await;
-            if let Ok(Err(error)) =
-                tokio::task::spawn_blocking(move || appliance::slots::restart::power_off(&paths)).await
-            {
-                tracing::warn!(%error, "shutting down failed");
-            }
-        });
-        Ok(())
+        self.own_board().perform(BoardStep::SwitchOff).await.map(drop)
+    }
+
+    async fn plan_reset(&self) -> ResetPlan {
+        self.own_board().plan_reset().await
+    }
+
+    fn reset(&self) -> Result<(), Error> {
+        self.own_board().reset()
+    }
+
+    async fn repair(&self) -> Result<(), Error> {
+        self.backend.runtime.repair_containerd().await
     }
 
     async fn restart(&self) -> Result<(), Error> {

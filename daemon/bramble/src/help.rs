@@ -28,7 +28,15 @@ const TOP: &[Group] = &[
     ),
     (
         "Upkeep",
-        &["update", "alert", "balance", "swarm", "shutdown", "completion"],
+        &[
+            "board",
+            "update",
+            "alert",
+            "balance",
+            "swarm",
+            "shutdown",
+            "completion",
+        ],
     ),
     (
         "Troubleshooting",

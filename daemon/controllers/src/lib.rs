@@ -24,6 +24,7 @@ pub mod image_sharing;
 mod lines;
 pub mod loops;
 mod operations;
+mod own_board;
 mod room;
 mod transfers;
 pub mod upkeep;
@@ -34,6 +35,7 @@ pub use alerts::Alerts;
 pub use backups::{Backups, ClusterRestore};
 pub use conditions::Conditions;
 pub use operations::BoardSteps;
+pub use own_board::OwnBoard;
 pub use room::{Need, Room};
 pub use transfers::Transfers;
 

@@ -9,6 +9,7 @@
 
 mod apps;
 mod backups;
+mod boards;
 mod disaster_recovery;
 mod rehearsals;
 mod restores;
@@ -19,6 +20,7 @@ mod updates;
 
 pub use apps::{MoveApp, OperationParts, ProtectApp, RecoverApp, RemoveApp};
 pub use backups::*;
+pub use boards::*;
 pub use disaster_recovery::*;
 pub use rehearsals::*;
 pub use restores::*;
@@ -232,6 +234,10 @@ pub enum OperationSpec {
     RepairFiles(RepairFiles),
     /// Moves several apps, one after another.
     Balance(crate::Balance),
+    /// Restarts, switches off, renames, retires or replaces a board.
+    Board(BoardChange),
+    /// Stops the services that depend on services of other boards, so that all boards can switch off together.
+    PrepareShutdown,
 }
 
 impl OperationSpec {
@@ -253,6 +259,8 @@ impl OperationSpec {
             | Self::UpdateApp(_)
             | Self::MoveApp(_)
             | Self::Balance(_)
+            | Self::Board(_)
+            | Self::PrepareShutdown
             | Self::ProtectApp(_)
             | Self::RecoverApp(_)
             | Self::Rehearse(_)

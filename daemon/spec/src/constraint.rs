@@ -88,7 +88,7 @@ impl Constraint {
         let (os, architecture) = node.description.platform.normal();
         match &self.key {
             Key::Id => same(node.id.as_str()),
-            Key::Hostname => same(&node.description.hostname),
+            Key::Hostname => node.is_called(&self.value),
             Key::Ip => node
                 .status
                 .addr

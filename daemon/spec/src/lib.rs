@@ -35,6 +35,7 @@ mod image_change;
 mod image_volumes;
 mod label_options;
 pub mod network_options;
+mod order;
 pub mod owner_settings;
 mod placement;
 mod port_exposure;
@@ -67,6 +68,7 @@ pub use label_options::{
     Strategy, TUNNEL_LABEL, UpdateBackup, UpdatePolicy, UpdateWindow, is_on_every_board, is_tunnel,
     needs_ingress, routes_of,
 };
+pub use order::{Ordered, dependency_order};
 pub use placement::{constraints, fits};
 pub use port_exposure::{PortExposure, close_ports, port_name};
 pub use references::ServiceReferences;

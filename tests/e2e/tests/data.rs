@@ -164,7 +164,7 @@ fn service_of_a_lost_board_waits_for_a_decision(lab: &Lab) -> Result<()> {
         "service ps --no-trunc --format {{.Error}} db",
         |errors| errors.contains(&waits),
     )?;
-    contains(&errors, "bramble restore --volume db --board")?;
+    contains(&errors, "the cluster knows no backup")?;
     assert_eq!(running(manager, "db")?.len(), 0);
 
     bramble(manager, &words("volume start-empty db")).ok()?;

@@ -37,7 +37,7 @@ use crate::{
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time that a daemon may take to end: longer than a container's usual grace of 10 s.
-const STOP_TIMEOUT: Duration = Duration::from_secs(40);
+const STOP_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A board of a [`Lab`](crate::Lab).
 #[derive(Debug)]

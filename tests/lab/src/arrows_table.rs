@@ -5,7 +5,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     // Shared by all wings.
     ("atomicfile", &[]),
     ("exec", &["model"]),
-    ("fsutil", &["exec", "model"]),
+    ("fsutil", &["atomicfile", "exec", "model"]),
     ("management", &["model"]),
     ("model", &[]),
     ("spec", &["model"]),
@@ -104,6 +104,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "discovery",
             "exec",
             "floating",
+            "fsutil",
             "management",
             "manager",
             "model",

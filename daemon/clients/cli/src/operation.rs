@@ -88,11 +88,21 @@ pub(crate) async fn run(noun: Noun<Command>) -> anyhow::Result<()> {
 /// # Errors
 /// If it is refused, or does not end as done.
 pub(crate) async fn carry_out(api_client: &ApiClient, spec: &OperationSpec) -> anyhow::Result<Operation> {
+    carry_out_until(api_client, spec, |_| false).await
+}
+
+/// The same, but only until the operation has reached a point, after which the board that is asked will not answer.
+pub(crate) async fn carry_out_until(
+    api_client: &ApiClient,
+    spec: &OperationSpec,
+    is_reached: fn(&Operation) -> bool,
+) -> anyhow::Result<Operation> {
     check_reachable(api_client).await?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let id = OperationId::generate(&mut rand::rng());
     let id = id.as_str();
-    let mut following = Box::pin(follow(api_client, id));
+    let mut following =
+        Box::pin(async { anyhow::Ok(*Follower::new(api_client, id).until(is_reached).await?) });
     let running = Box::pin(async {
         patiently(|| api_client.call(api::start_operation(id, spec))).await?;
         following.as_mut().await
@@ -167,7 +177,9 @@ pub fn exit_code(error: &anyhow::Error) -> u8 {
 }
 
 fn succeeded(operation: Operation) -> anyhow::Result<Operation> {
-    check_done(&operation)?;
+    if operation.status.state.has_ended() {
+        check_done(&operation)?;
+    }
     Ok(operation)
 }
 

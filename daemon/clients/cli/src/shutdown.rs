@@ -9,8 +9,8 @@ pub(crate) const EXAMPLES: &str = "\
 Example:
   bramble shutdown
 
-All boards stop their containers, close their volumes and disks, and switch off. Unplug them when their green
-lights have stopped blinking. Once they have power again, the cluster and its apps start by themselves.";
+All boards stop their containers in order, close their volumes and disks, and switch off. Unplug them when their
+green lights have stopped blinking. Once they have power again, the cluster and its apps start by themselves.";
 
 /// `bramble shutdown`
 #[derive(Args)]
@@ -33,7 +33,9 @@ pub(crate) async fn run(arguments: Shutdown) -> anyhow::Result<()> {
             names.join(", ")
         ))?;
     }
+    crate::terminal::show_progress("stopping the services that span boards");
     let answers = shutdown.perform(&api_client).await;
+    crate::terminal::show_progress("");
     for (name, answer) in &answers {
         match answer {
             Ok(_) => println!("{name} is shutting down"),

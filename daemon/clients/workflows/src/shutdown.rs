@@ -2,10 +2,15 @@
 
 use anyhow::{bail, ensure};
 use client::ApiClient;
+use client::operations::{Polled, Watch};
 use futures::future::join_all;
-use management::api;
+use management::{OperationSpec, Phase, api};
 use model::errdefs::Error;
-use model::{Node, NodeId, NodeState, Protocol};
+use model::{Node, NodeId, NodeState, OperationId, Protocol};
+use std::time::Duration;
+
+/// How long a shutdown waits for a leader.
+const LEADER_PATIENCE: Duration = Duration::from_secs(20);
 
 /// The boards that can be shut down.
 pub struct Shutdown {
@@ -47,8 +52,28 @@ impl Shutdown {
         Ok(Self { boards, notes })
     }
 
+    /// Has the leader stop the services that depend on services of other boards. The shutdown goes on without that if the leader can't, as
+    /// with a release before this operation.
+    async fn prepare(api_client: &ApiClient) -> Result<(), Error> {
+        let id = OperationId::generate(&mut rand::rng());
+        api_client
+            .call(api::start_operation(id.as_str(), &OperationSpec::PrepareShutdown))
+            .await?;
+
+        let mut watch = Watch::new(api_client, id.as_str()).with_patience(LEADER_PATIENCE);
+        loop {
+            if let Polled::Current(operation) = watch.poll().await?
+                && (operation.status.state.has_ended() || operation.status.phase == Phase::SwitchingOff)
+            {
+                return Ok(());
+            }
+        }
+    }
+
     /// Asks all boards at once, and returns each board's name with its answer.
     pub async fn perform(&self, api_client: &ApiClient) -> Vec<(&str, Result<(), Error>)> {
+        let _ = Box::pin(Self::prepare(api_client)).await;
+
         let answers = join_all(
             self.boards
                 .iter()

@@ -16,6 +16,7 @@ mod logs;
 mod network_maps;
 mod network_state;
 mod node_info;
+mod order;
 mod reachability;
 mod retries;
 mod session;

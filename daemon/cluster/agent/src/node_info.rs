@@ -80,6 +80,7 @@ impl NodeInfo {
         Ok(NodeDescription {
             tls_info: Some(self.tls.borrow().clone()),
             join_key_id: self.join_key_id.borrow().clone(),
+            machine: Some(self.card_history.machine.clone()).filter(|machine| !machine.is_empty()),
             wired_subnet: self.wired_subnet.borrow().map(|subnet| subnet.to_string()),
             ..description
         })

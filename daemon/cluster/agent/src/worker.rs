@@ -7,10 +7,11 @@ mod unlisted;
 use crate::interrupted_tasks::InterruptedTasks;
 use crate::network_maps::{NetworkMapFile, NetworkMapWriter};
 use crate::network_state::{self, NetworkState};
+use crate::order::{self, Boot};
 use crate::storage::{Storage, StorageError, TaskChange};
 use crate::task;
 use crate::worker_state::{Entry, WorkerState, blocking};
-use exec::{Engine, Error};
+use exec::Engine;
 use model::network_map::NetworkMap;
 use model::{DiskFault, Task, TaskId, TaskStatus, Timestamp};
 use parking_lot::Mutex;
@@ -46,6 +47,11 @@ pub struct Worker {
 }
 
 impl Worker {
+    /// True if the assignments on disk were damaged, so that the managers have to send them again.
+    pub fn found_damage(&self) -> bool {
+        self.state.storage.was_damaged
+    }
+
     /// Loads the assignments on disk and resumes them, without any manager.
     ///
     /// # Errors
@@ -82,6 +88,12 @@ impl Worker {
                 storage,
                 interrupted,
                 is_first_of_boot: new_boot,
+                boot: Boot::new(
+                    tasks
+                        .iter()
+                        .filter(|(revive, _)| *revive)
+                        .map(|(_, task)| task.id.clone()),
+                ),
                 fault: watch::Sender::default(),
                 writing: Arc::default(),
                 entries: Mutex::default(),
@@ -95,8 +107,13 @@ impl Worker {
         if !tasks.is_empty() {
             tracing::info!(tasks = tasks.len(), "assignments found on disk");
         }
-        for (revive, task) in tasks {
-            worker.begin(task, revive);
+        // A task looks for its dependencies among the entries, so all entries exist before any task is driven.
+        let drivers: Vec<_> = tasks
+            .into_iter()
+            .filter_map(|(revive, task)| worker.enter(task, revive))
+            .collect();
+        for driver in drivers {
+            worker.state.drivers.spawn(driver);
         }
         let state = worker.state.clone();
         let drivers = &worker.state.drivers;
@@ -152,7 +169,9 @@ impl Worker {
         let notes: Vec<TaskChange> = puts.chain(gone.iter().cloned().map(TaskChange::Gone)).collect();
         self.state.write(&writing, notes).await;
         for task in tasks {
-            self.begin(task, false);
+            if let Some(driver) = self.enter(task, false) {
+                self.state.drivers.spawn(driver);
+            }
         }
         for id in gone {
             // Its driver removes what is left of it, then the entry.
@@ -181,6 +200,9 @@ impl Worker {
     pub(crate) async fn receive_networks(&self, network_map: Arc<NetworkMap>) {
         self.network_map_file.write(network_map.clone()).await;
         self.state.networks.receive(network_map);
+        if self.state.boot.note_new_map() {
+            self.state.touch();
+        }
     }
 
     /// The newest status of every task.
@@ -225,23 +247,10 @@ impl Worker {
         }
     }
 
-    /// Stops all containers because the board is shutting down; they start again at the next boot. Whatever still runs after `patience`
-    /// is killed. Call after [`Self::close`].
-    pub async fn switch_off(&self, patience: Duration) {
-        let ends = self.tasks().into_iter().map(|task| async move {
-            let controller = self.state.engine.executor.controller(&task);
-            let ended = match tokio::time::timeout(patience, controller.shutdown()).await {
-                Ok(ended) => ended,
-                // containerd may hang, and must not block the shutdown.
-                Err(_) => tokio::time::timeout(KILL_TIMEOUT, controller.terminate())
-                    .await
-                    .unwrap_or_else(|_| Err(Error::Temporary("killing the task timed out".to_owned()))),
-            };
-            if let Err(error) = ended {
-                tracing::warn!(task = %task.id, %error, "stopping a task failed");
-            }
-        });
-        futures::future::join_all(ends).await;
+    /// Stops all containers in order, because the board is shutting down; they start again at the next boot. Whatever still runs after
+    /// `limit` is killed. Call after [`Self::close`].
+    pub async fn switch_off(&self, limit: Duration) {
+        order::stop_all(&self.state, &self.tasks(), limit).await;
     }
 
     /// Ends all tasks and removes what is left of them: this node leaves the cluster. Those that have not ended after `patience`
@@ -275,11 +284,13 @@ impl Worker {
         }
     }
 
-    fn begin(&self, task: Task, revive: bool) {
+    /// Adds or updates a task's entry. Returns the driver of a task that is new.
+    fn enter(&self, task: Task, revive: bool) -> Option<impl Future<Output = Option<()>> + use<>> {
         let mut entries = self.state.entries.lock();
         if let Some(entry) = entries.get(&task.id) {
             entry.assigned.send_replace(Some(task));
-            return self.state.track(entry);
+            self.state.track(entry);
+            return None;
         }
         self.state.engine.executor.track(&task);
         let (id, status) = (task.id.clone(), task.status.clone());
@@ -294,9 +305,7 @@ impl Worker {
         // Boxed: it holds a task and a step's future.
         let driver = Box::pin(task::drive(state, task, newest, revive));
         let driver = async move { stopping.run_until_cancelled(driver).await };
-        self.state
-            .drivers
-            .spawn(tracing::Instrument::instrument(driver, span));
+        Some(tracing::Instrument::instrument(driver, span))
     }
 
     /// Merges a task with the later of two statuses: ours, or the managers'. `None` if the task is neither new nor changed.

@@ -28,6 +28,7 @@ pub(crate) struct WorkerState {
     pub interrupted: InterruptedTasks,
     /// True if no daemon ran before this one since the board was switched on.
     pub is_first_of_boot: bool,
+    pub boot: crate::order::Boot,
     /// The reason why the state on disk is out of date.
     pub fault: watch::Sender<Option<DiskFault>>,
     /// Held during writes to the disk: see [`Self::begin_write`].

@@ -71,20 +71,7 @@ pub fn start_empty(view: &View, reports: &Reports, name: &str, now: Timestamp) -
                 "{title} is on no board that is down or removed, nor on a missing disk, so no task waits for it. To discard its files, remove them on their board"
             )));
         }
-        if volume.is_folder() {
-            volume.copies.retain(|copy| !is_lost(copy));
-            return Ok(());
-        }
-        let has_lost_primary = volume.primary().is_some_and(is_lost);
-        for copy in &mut volume.copies {
-            // Otherwise an unused copy with old files would replace the lost one.
-            if is_lost(copy) || has_lost_primary && copy.has_data() && copy.users.is_empty() {
-                copy.is_superseded = true;
-                copy.users.clear();
-                copy.forget_mark();
-            }
-        }
-        volume.copies.retain(|copy| copy.contents != Contents::Missing);
+        volume.abandon(is_lost);
         Ok(())
     })
 }

@@ -95,25 +95,22 @@ pub fn removal(view: &View, nodes: &[&Node], now: Timestamp) -> Transaction {
     transaction
 }
 
-/// The newer node with this node's host name: the card was rewritten, or the board replaced.
+/// The newer node with this node's host name or machine: the card was rewritten, or the board replaced.
 pub fn successor<'a>(view: &'a View, node: &Node) -> Option<&'a Node> {
-    let name = &node.description.hostname;
-    view.nodes()
-        .filter(|other| !name.is_empty() && other.description.hostname == *name)
-        .filter(|other| other.meta.created_at > node.meta.created_at)
+    let successors = view.nodes().filter(|other| other.succeeds(node));
+    successors
         .max_by_key(|other| other.meta.created_at)
         .map(|other| &**other)
 }
 
 /// Advice on a node that is down, if it has a successor.
 pub fn successor_advice(view: &View, node: &Node) -> Option<String> {
-    // Boards can share a name, and nothing that is stored tells a second board from a new card.
+    let (new, name) = (successor(view, node)?, &node.description.hostname);
+    // Boards can share a name, so only the owner knows whether this one is dead.
     Some(format!(
-        "node {} has the name {} too. If that node is this board with a new card, or its replacement, remove this old entry with \
-         docker node rm {}. Otherwise this board is just switched off",
-        successor(view, node)?.id,
-        node.description.hostname,
-        node.id
+        "{} has joined as a new node. If that is this board with a new card, or its replacement, bring the apps back: bramble board \
+         replace {name}. To only remove this old entry: docker node rm {}. Otherwise this board is just switched off",
+        new.description.hostname, node.id
     ))
 }
 

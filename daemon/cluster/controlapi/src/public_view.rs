@@ -156,6 +156,15 @@ impl PublicView {
         self.0.balance()
     }
 
+    /// The plan for a board's retirement or replacement; none if there is no such node.
+    pub fn departure(
+        &self,
+        node: &model::NodeId,
+        choices: management::Departure,
+    ) -> Option<management::DeparturePlan> {
+        self.0.departure(node, choices)
+    }
+
     /// The services that follow their tags, by name.
     pub fn image_updates(&self) -> Vec<ImageUpdateStatus> {
         self.0.image_updates()

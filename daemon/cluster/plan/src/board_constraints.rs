@@ -42,9 +42,9 @@ pub(crate) fn hostname(service: &Service) -> Option<&str> {
     all(service).find_map(|(key, board)| (key == HOSTNAME).then_some(board))
 }
 
-/// True if this is the node's host name or id.
+/// True if this is the node's host name, a former one, or its id.
 pub(crate) fn names(board: &str, node: &Node) -> bool {
-    board.eq_ignore_ascii_case(&node.description.hostname) || board.eq_ignore_ascii_case(node.id.as_str())
+    node.is_called(board) || board.eq_ignore_ascii_case(node.id.as_str())
 }
 
 /// Rewrites the constraints that name an old board to name `to`. Without `to`, they are removed.
@@ -111,13 +111,16 @@ fn edit_placement(draft: &mut Draft<'_>, id: &ServiceId, change: &dyn Fn(&mut Op
     }
 }
 
-/// True if a task waits or runs by the old constraints, and its data does not displace it.
+/// True if a task waits or runs by the old constraints, and neither its data nor a drain displaces it.
 fn needs_new_task(draft: &Draft<'_>, service: &Service) -> bool {
     let mut active = draft
         .tasks_of(&service.id)
         .filter(|task| task.is_wanted() && !task.status.state.is_final());
     active.any(|task| {
         let node = task.node_id.as_ref().and_then(|node| draft.node(node));
-        node.is_none_or(|node| !can_hold(draft, service, node) && !local_volumes::is_misplaced(draft, task))
+        node.is_none_or(|node| {
+            let is_displaced = draft.is_drained(&node.id) || local_volumes::is_misplaced(draft, task);
+            !can_hold(draft, service, node) && !is_displaced
+        })
     })
 }

@@ -7,7 +7,7 @@ use crate::operations::stops;
 use crate::slots::{Slot, finished_at};
 
 use model::{Service, ServiceId, ServiceSpec, TaskState, Timestamp};
-use spec::LabelOptions;
+use spec::{LabelOptions, Ordered};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -139,38 +139,17 @@ pub(crate) fn dependants(draft: &Draft<'_>, service: &Service) -> Vec<Arc<Servic
 
 /// For each of an app's members, its direct and indirect dependencies within the app. Members of a cycle don't depend on each other.
 pub(crate) fn within_app(members: &[&Service]) -> Vec<Vec<ServiceId>> {
-    let specs: Vec<&ServiceSpec> = members.iter().map(|member| &member.spec).collect();
-    let mut needs: Vec<BTreeSet<usize>> = Vec::new();
-    for spec in &specs {
-        let names = LabelOptions::checked(&spec.labels).depends_on;
-        let needed = names.iter().filter_map(|name| find(&specs, spec, name));
-        let needed = needed.filter_map(|needed| specs.iter().position(|other| other.name == needed.name));
-        needs.push(needed.collect());
-    }
-    // Warshall's transitive closure.
-    for middle in 0..needs.len() {
-        let indirect = needs[middle].clone();
-        for needed in needs.iter_mut().filter(|needed| needed.contains(&middle)) {
-            needed.extend(&indirect);
-        }
-    }
-    let ids = |dependant: usize| -> Vec<ServiceId> {
-        let acyclic = needs[dependant]
-            .iter()
-            .filter(|other| !needs[**other].contains(&dependant));
-        acyclic.map(|other| members[*other].id.clone()).collect()
-    };
-    (0..needs.len()).map(ids).collect()
+    let all: Vec<Ordered<'_>> = members
+        .iter()
+        .map(|member| Ordered::of_service(&member.spec))
+        .collect();
+    let ids = |needed: BTreeSet<usize>| needed.into_iter().map(|at| members[at].id.clone()).collect();
+    spec::dependency_order(&all).into_iter().map(ids).collect()
 }
 
-/// Resolves a dependency's name: first within the service's own stack, then as an exact name.
 fn find<'a>(all: &[&'a ServiceSpec], of: &ServiceSpec, name: &str) -> Option<&'a ServiceSpec> {
-    let in_stack =
-        |other: &&&ServiceSpec| of.stack().is_some() && other.stack() == of.stack() && other.called(name);
-    all.iter()
-        .find(in_stack)
-        .or_else(|| all.iter().find(|other| other.name == name))
-        .copied()
+    let at = Ordered::of_service(of).find(name, all.iter().map(|other| Ordered::of_service(other)))?;
+    Some(all[at])
 }
 
 fn runs_since(draft: &Draft<'_>, service: &Service) -> Option<Timestamp> {

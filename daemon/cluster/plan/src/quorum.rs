@@ -20,6 +20,10 @@ use std::sync::Arc;
 const LOST_AFTER: SignedDuration = SignedDuration::from_secs(60);
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
+    if let Some(leaving) = crate::operations::boards::leaving_node(draft).cloned() {
+        return release(draft, &leaving);
+    }
+
     let keys = draft.cluster().and_then(|cluster| cluster.keys.as_ref());
     if keys.is_none_or(|keys| keys.join_key.is_none()) {
         return;
@@ -40,11 +44,9 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         return;
     }
     let good = managers.iter().filter(|node| !is_lost(draft, node)).count();
-    let format = draft.store_format();
     let mut candidates: Vec<&Arc<Node>> = boards
         .iter()
-        .filter(|node| good < wanted && is_candidate(node) && useless_since(draft, &node.id).is_none())
-        .filter(|node| format.is_read_by(node))
+        .filter(|node| good < wanted && may_promote(draft, node))
         .collect();
     candidates.sort_by_key(|node| (manager_rank(draft, node), node.id.clone()));
     let mut promoted = wanted.saturating_sub(good).min(candidates.len());
@@ -73,6 +75,50 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
             managers: wanted,
         });
     }
+}
+
+/// Takes the seat from a board that leaves the cluster. Another board gets the seat first, if the remaining boards should have one more.
+fn release(draft: &mut Draft<'_>, leaving: &NodeId) {
+    if draft
+        .node(leaving)
+        .is_none_or(|node| node.spec.role != NodeRole::Manager)
+    {
+        return;
+    }
+    let others: Vec<Arc<Node>> = draft
+        .nodes()
+        .filter(|node| node.id != *leaving)
+        .cloned()
+        .collect();
+    let managers = || others.iter().filter(|node| node.spec.role == NodeRole::Manager);
+    let seats = wanted(others.len());
+
+    let candidates = others
+        .iter()
+        .filter(|node| managers().count() < seats && may_promote(draft, node));
+    if let Some(best) = candidates.min_by_key(|node| (manager_rank(draft, node), node.id.clone())) {
+        draft.set_role(&best.id, NodeRole::Manager);
+        return draft.add_reason(Reason::Promoted {
+            node: draft.node_name(&best.id),
+            managers: seats,
+        });
+    }
+
+    let is_voter = |node: &&Arc<Node>| node.membership.role == NodeRole::Manager;
+    let is_settled = managers().all(|node| is_voter(&node) || !is_up(node));
+    let up = managers().filter(is_voter).filter(|node| is_up(node)).count();
+    if is_settled && up * 2 > managers().filter(is_voter).count() {
+        draft.set_role(leaving, NodeRole::Worker);
+        draft.add_reason(Reason::Demoted {
+            node: draft.node_name(leaving),
+            managers: seats,
+        });
+    }
+}
+
+/// True if the cluster may make this board a manager by itself.
+pub(crate) fn may_promote(draft: &Draft<'_>, node: &Node) -> bool {
+    is_candidate(node) && useless_since(draft, &node.id).is_none() && draft.store_format().is_read_by(node)
 }
 
 /// The number of managers that so many boards should have.

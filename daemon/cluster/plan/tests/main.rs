@@ -7,6 +7,7 @@
 mod app_updates;
 mod architectures;
 mod backups;
+mod boards;
 mod cluster_restores;
 mod cost;
 mod data_disks;

@@ -264,6 +264,9 @@ fn an_app_that_has_lost_its_board_is_offered_the_roomiest() {
     cluster.create("shop_db", &["mount=rows"]);
     cluster.measure(&[("shop_db", 700)]);
     assert_eq!(cluster.status("shop").continue_on, None);
+    let mut rows = model::LocalVolume::clone(cluster.simulated.view.local_volume("rows").unwrap());
+    rows.last_backup = Some(model::VolumeBackup::default());
+    cluster.simulated.commit(state::Transaction::new().update(rows));
     cluster.simulated.board_is(1, NodeState::Down);
     cluster.simulated.pass(20 * SECOND);
     assert_eq!(cluster.status("shop").continue_on.as_deref(), Some("board-3"));

@@ -25,6 +25,7 @@ mod places;
 mod process;
 mod put_back;
 mod recall;
+mod relocate;
 mod requests;
 mod restore;
 mod save;

@@ -15,7 +15,7 @@ pub(crate) fn repository_of(
 ) -> Result<StepRepository, Error> {
     let view = &cluster.view;
     let place = match step {
-        BackupStep::Check { place, .. } => *place,
+        BackupStep::Check { place, .. } | BackupStep::Relocate { place, .. } => *place,
         _ => operation.spec.backup_place(),
     };
     let at = |place| {
@@ -72,6 +72,7 @@ pub(super) fn for_step(
     match step {
         BackupStep::SaveTogether(_)
         | BackupStep::LoadImage(..)
+        | BackupStep::Relocate { .. }
         | BackupStep::Stage(_)
         | BackupStep::PutBack(_) => common,
         BackupStep::Save(share) => BackupRequest {

@@ -71,6 +71,16 @@ impl Board for Effects {
                 };
                 Box::pin(update.perform(context, step)).await
             }
+            Action::Board(step) => {
+                let board = crate::OwnBoard {
+                    node: self.cluster.node.clone(),
+                    runtime: self.runtime.clone(),
+                };
+                Box::pin(board.perform(step)).await
+            }
+            Action::Backup(BackupStep::Relocate { folder, .. }) => {
+                Box::pin(self.backups.relocate(context, folder, repository()?)).await
+            }
             Action::Import(spec) => {
                 Box::pin(import::perform(&self.disks, self.volumes.direct(), context, spec)).await
             }

@@ -19,6 +19,7 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
     let labels = config.labels();
     NodeDescription {
         hostname: config.hostname.clone(),
+        machine: None,
         platform: platform(),
         resources: Resources {
             nano_cpus: cpus.map(|count| count * 1_000_000_000),

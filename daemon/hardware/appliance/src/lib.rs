@@ -14,6 +14,7 @@ pub mod board;
 pub mod card_file;
 pub mod conditions;
 pub mod confirm;
+pub mod hostname;
 pub mod led;
 pub mod name_servers;
 mod other_files;

@@ -53,11 +53,7 @@ pub(crate) fn is_proxy(text: &str) -> bool {
 
 /// A DNS label, once the serial number is in it.
 pub(crate) fn is_hostname(text: &str) -> bool {
-    let name = text.replace(SERIAL, "000000");
-    (1..=63).contains(&name.len())
-        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
-        && !name.starts_with('-')
-        && !name.ends_with('-')
+    model::is_board_name(&text.replace(SERIAL, "000000"))
 }
 
 /// `KIND BASE64 [comment]`: options before it are not taken, and the kind must be the one that the key itself names.

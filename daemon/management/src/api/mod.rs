@@ -57,10 +57,23 @@ routes! {
     Admin POST "/bramble/nodes/{id}/checkup" node_checkup(id; part: &str, name: Option<&str>) -> Value;
     /// Has a board's LED blink for 30 seconds.
     Admin POST "/bramble/nodes/{id}/blink" blink(id) -> ();
-    /// Restarts a board.
+    /// Has a board give up containerd's damaged state, and consents to the losses that its condition `containerd` names. Volumes stay.
+    Admin POST "/bramble/nodes/{id}/repair" repair_board(id) -> ();
+    /// Restarts a board at once. The operation `Board` moves its services first.
     Admin POST "/bramble/nodes/{id}/restart" restart(id) -> ();
     /// Shuts a board down.
     Admin POST "/bramble/nodes/{id}/shutdown" shut_down(id) -> ();
+    /// Plans the retirement of a board, or the replacement of a board that is down, and changes nothing.
+    Admin GET "/bramble/nodes/{id}/departure"
+        plan_departure(id; successor: Option<&str>, same_folders: bool, leaves_files: bool) -> crate::DeparturePlan;
+    /// What the reset of the board that is asked would erase. It needs no cluster.
+    Admin GET "/bramble/board/reset" plan_own_reset() -> crate::ResetPlan;
+    /// Erases the apps' data, the images and the membership of the board that is asked.
+    Admin POST "/bramble/board/reset" reset_own_board() -> ();
+    /// What the reset of a node's board would erase.
+    Admin GET "/bramble/nodes/{id}/reset" plan_reset(id) -> crate::ResetPlan;
+    /// Resets a node's board.
+    Admin POST "/bramble/nodes/{id}/reset" reset_board(id) -> ();
     /// Writes a Wi-Fi network to a board's card. The board uses it from its next start.
     Admin PUT "/bramble/nodes/{id}/wifi" set_wifi(id) with (WifiSettings) -> ();
     /// The managers that do not answer, and the apps in this manager's own store. It needs no leader.

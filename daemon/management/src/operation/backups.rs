@@ -180,6 +180,14 @@ pub enum BackupStep {
     Stage(Staging),
     /// Restores a file or folder within its volume.
     PutBack(PutBack),
+    /// Copies a place's whole repository into a folder of the board.
+    #[serde(rename_all = "PascalCase")]
+    Relocate {
+        /// The place.
+        place: BackupPlace,
+        /// The folder's path.
+        folder: String,
+    },
 }
 
 /// The result of a [`BackupStep`].

@@ -32,7 +32,7 @@ pub struct OperationStatus {
     pub remaining: Vec<Step>,
     /// The size of the volumes' files.
     pub bytes: u64,
-    /// The standalone containers that ran when the operation stopped them.
+    /// The standalone containers that ran when the operation stopped them; of a shutdown, the services that it holds.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub stopped: Vec<ServiceId>,
     /// Of a backup: what was saved so far.
@@ -47,6 +47,8 @@ pub struct OperationStatus {
     pub recovery: Option<Box<Recovery>>,
     /// Of a system update.
     pub system: Option<Box<SystemProgress>>,
+    /// Of an operation on a board.
+    pub board: Option<Box<crate::BoardProgress>>,
     /// The reason why the operation has failed, or is incomplete.
     pub error: Option<String>,
     /// The kind of that error.
@@ -217,7 +219,16 @@ pub enum Phase {
     Writing,
     /// Boards restart into a new system, one at a time.
     Restarting,
-    /// An app's objects are removed.
+    /// Services leave a board.
+    Draining,
+    /// A board gives up its seat as a manager.
+    Demoting,
+    /// Boards switch off.
+    #[serde(rename = "switching-off")]
+    SwitchingOff,
+    /// A board takes another name.
+    Renaming,
+    /// An app's objects are removed, or a board leaves the cluster.
     Removing,
 }
 
@@ -226,6 +237,9 @@ impl fmt::Display for Phase {
         match self {
             Self::SavingCluster => out.pad("saving the cluster"),
             Self::RollingBack => out.pad("rolling back"),
+            Self::Draining => out.pad("moving services"),
+            Self::Demoting => out.pad("changing the managers"),
+            Self::SwitchingOff => out.pad("switching off"),
             _ => out.pad(&format!("{self:?}").to_lowercase()),
         }
     }

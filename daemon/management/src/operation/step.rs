@@ -65,6 +65,7 @@ impl Step {
             | Action::ReadLog(_)
             | Action::RemoveVolumes(_)
             | Action::RemoveNodes(_)
+            | Action::Board(_)
             | Action::RemoveApp(_) => return None,
         };
         Some(Self {
@@ -117,6 +118,8 @@ pub enum Action {
     System(SystemStep),
     /// Copies the files of a disk that the volume still lacks.
     Import(crate::Import),
+    /// Works on the board itself.
+    Board(crate::BoardStep),
 }
 
 /// Volumes whose files are copied.
@@ -257,6 +260,9 @@ pub struct StepOutput {
     /// Of [`Action::Pull`]: the paths that the images declare as volumes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub image_volumes: Vec<String>,
+    /// Of [`crate::BoardStep::ListImages`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<String>,
     /// Of [`Action::Backup`].
     pub backup: BackupOutput,
     /// Lines for the user, which are added to the operation's notes.

@@ -23,7 +23,9 @@ macro_rules! notice {
 }
 
 /// A sentence or phrase with its mentions.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
 pub struct Notice {
     /// The words, with Docker's names.
     pub text: String,

@@ -92,6 +92,11 @@ pub enum RunState {
     Stopped,
 }
 
+/// The bytes of a disk that a retiring board's files may take: a tenth of the disk stays free, and at most 1 GiB.
+pub fn room_for_moves(total: u64, free: u64) -> u64 {
+    free.saturating_sub((total / 10).min(1 << 30))
+}
+
 impl TaskUsage {
     /// The memory that the task holds now.
     pub fn memory_used(&self) -> u64 {

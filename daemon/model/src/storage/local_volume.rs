@@ -279,6 +279,24 @@ impl LocalVolume {
         (copy.disk, copy.data_disk, copy.is_offline) = (None, None, false);
     }
 
+    /// Goes on without some copies. If their board returns, its files are kept, but no program uses them.
+    pub fn abandon(&mut self, is_lost: impl Fn(&LocalCopy) -> bool) {
+        if self.is_folder() {
+            return self.copies.retain(|copy| !is_lost(copy));
+        }
+
+        let has_lost_primary = self.primary().is_some_and(&is_lost);
+        for copy in &mut self.copies {
+            // Otherwise an unused copy with old files would replace the lost one.
+            if is_lost(copy) || has_lost_primary && copy.has_data() && copy.users.is_empty() {
+                copy.is_superseded = true;
+                copy.users.clear();
+                copy.forget_mark();
+            }
+        }
+        self.copies.retain(|copy| copy.contents != Contents::Missing);
+    }
+
     /// Makes the files on a board the volume, by a user's choice among twins.
     pub fn make_primary(&mut self, to: (&NodeId, &str), now: Timestamp) {
         let from = self.primary().map(|primary| primary.node.clone());

@@ -73,6 +73,8 @@ pub enum Work {
     Check(Depth),
     /// Removes old snapshots.
     Forget(Retention),
+    /// Copies the whole repository into a folder. The result is the number of bytes that were written.
+    CopyTo(PathBuf),
     /// Removes the snapshots with these IDs.
     Remove(Vec<String>),
     /// Writes what is below a snapshot's path into an empty folder.
@@ -295,6 +297,7 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
         Work::SaveStream(saving) => json!(
             open_with(Report::default())?.save_stream(saving, Messages(Some(messages), Cursor::default()))?
         ),
+        Work::CopyTo(folder) => json!(opened()?.copy_to(&Folder::new(folder))?),
         Work::Remove(ids) => json!(opened()?.remove(ids)?),
         Work::Check(depth) => json!(opened()?.check(*depth)?),
         Work::Forget(retention) => json!(opened()?.forget(retention, Timestamp::now())?),

@@ -51,6 +51,7 @@ mod problems;
 mod progress;
 mod prune;
 mod quarantine;
+mod relocate;
 mod repository;
 mod requests;
 mod rest;

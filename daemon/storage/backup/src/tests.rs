@@ -7,6 +7,7 @@ mod locks;
 mod moments;
 mod pauses;
 mod reads;
+mod relocation;
 mod rot;
 mod sftp;
 mod spare;

@@ -15,6 +15,15 @@ pub trait Hardware: Send + Sync {
     async fn change_disk(&self, disk: &str, action: DiskAction) -> Result<(), Error>;
     /// Writes a Wi-Fi network to the board's card.
     async fn set_wifi(&self, wifi: model::WifiSettings) -> Result<(), Error>;
+    /// Gives up containerd's damaged state, whatever is lost with it.
+    async fn repair(&self) -> Result<(), Error>;
+
+    /// What a reset would erase.
+    async fn plan_reset(&self) -> management::ResetPlan;
+
+    /// Resets the board in a few seconds.
+    fn reset(&self) -> Result<(), Error>;
+
     /// Reboots the board.
     async fn restart(&self) -> Result<(), Error>;
     /// Switches the board off in a few seconds, in which it still passes the same request on to other boards.

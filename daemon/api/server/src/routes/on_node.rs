@@ -34,7 +34,9 @@ pub(crate) fn routes() -> Router<ApiState> {
         .route("/bramble/nodes/{id}/partitions/{partition}", get(answer))
         .route("/bramble/nodes/{id}/wifi", put(answer))
         .route("/bramble/nodes/{id}/checkup", post(answer))
+        .route("/bramble/nodes/{id}/repair", post(answer))
         .route("/bramble/nodes/{id}/restart", post(answer))
+        .route("/bramble/nodes/{id}/reset", get(answer).post(answer))
         .route("/bramble/nodes/{id}/shutdown", post(answer))
         .route("/bramble/nodes/{id}/bundle", post(answer))
         .route("/bramble/nodes/{id}/update", post(answer))
@@ -45,7 +47,9 @@ pub(crate) fn routes() -> Router<ApiState> {
 fn of_this_board() -> Router<ApiState> {
     Router::new()
         .route("/bramble/board/blink", post(blink))
+        .route("/bramble/board/repair", post(repair))
         .route("/bramble/board/restart", post(restart))
+        .route("/bramble/board/reset", get(plan_reset).post(reset))
         .route("/bramble/board/shutdown", post(shut_down))
         .route("/bramble/board/wifi", put(set_wifi))
         .route("/bramble/board/last-known", get(last_known))
@@ -83,6 +87,11 @@ async fn blink(State(state): State<ApiState>) -> StatusCode {
     StatusCode::NO_CONTENT
 }
 
+async fn repair(State(state): State<ApiState>) -> Result<StatusCode, HttpError> {
+    state.backend.repair().await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
 async fn restart(State(state): State<ApiState>) -> Result<StatusCode, HttpError> {
     state.backend.restart().await?;
     Ok(StatusCode::NO_CONTENT)
@@ -90,6 +99,15 @@ async fn restart(State(state): State<ApiState>) -> Result<StatusCode, HttpError>
 
 async fn shut_down(State(state): State<ApiState>) -> Result<StatusCode, HttpError> {
     state.backend.shut_down().await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn plan_reset(State(state): State<ApiState>) -> Json<management::ResetPlan> {
+    Json(state.backend.plan_reset().await)
+}
+
+async fn reset(State(state): State<ApiState>) -> Result<StatusCode, HttpError> {
+    state.backend.reset()?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -21,12 +21,12 @@ pub(super) async fn download(context: &Context, form: &Fields) -> Result<Reply, 
         return Ok(Reply::File(format!("{}.key", keys.cluster), line.into()));
     }
     let (nodes, name): (Vec<Node>, _) = (context.engine.get("/nodes").await?, form.required("hostname")?);
-    if nodes
+    // The name of a board that is down is right for its new card.
+    let mut working = nodes
         .iter()
-        .any(|node| node.description.hostname.eq_ignore_ascii_case(name))
-    {
-        let text =
-            format!("The cluster has a board {name}. Choose another name, or remove that board first.");
+        .filter(|node| node.status.state != model::NodeState::Down);
+    if working.any(|node| node.description.hostname.eq_ignore_ascii_case(name)) {
+        let text = format!("The cluster has a board {name}, which works. Choose another name.");
         return Err(at("hostname")(Error::Invalid(text)));
     }
     Ok(Reply::File(

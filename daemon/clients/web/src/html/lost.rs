@@ -2,7 +2,7 @@
 
 use super::forms::Target;
 use super::parts::fold;
-use super::{discard, storage, whole_app};
+use super::{departure, discard, storage, whole_app};
 use crate::view::View;
 use management::{AppStatus, api};
 use maud::{Markup, html};
@@ -28,7 +28,7 @@ impl<'a> Lost<'a> {
     pub fn of(view: &View<'_>, condition: &'a Condition) -> Option<Self> {
         let remedy = condition.remedy.as_ref().filter(|_| condition.is_warning())?;
         let disk = match remedy.action {
-            RemedyAction::RemoveBoard => None,
+            RemedyAction::RemoveBoard | RemedyAction::ReplaceBoard => None,
             RemedyAction::ForgetDisk => Some(remedy.target.as_str()),
             _ => return None,
         };
@@ -56,8 +56,18 @@ impl<'a> Lost<'a> {
         ) && services.any(|id| id.as_str() == other.subject.id)
     }
 
+    /// The node that may be this board with a new card.
+    fn successor(&self) -> Option<&str> {
+        let remedy = self.condition.remedy.as_ref()?;
+        (remedy.action == RemedyAction::ReplaceBoard).then_some(remedy.target.as_str())
+    }
+
     pub fn heading(&self, view: &View<'_>) -> String {
         let board = &self.condition.subject.name;
+        if self.successor().is_some() {
+            return format!("{board} has a new card. Bring its apps back?");
+        }
+
         let step = match self.disk {
             None => format!("Switch {board} on"),
             Some(_) => format!("Plug {board}'s disk back in"),
@@ -74,10 +84,21 @@ impl<'a> Lost<'a> {
     pub fn remedies(&self, view: &View<'_>, has_removal: bool) -> Markup {
         let subject = &self.condition.subject;
         let id = format!("gone-{}{}", subject.id, self.disk.unwrap_or_default());
+        if let Some(successor) = self.successor() {
+            return html! {
+                p.gentle { "If the old " (subject.name) " is only switched off, switch it on instead." }
+                @if view.is_admin() { (departure::for_new_card(view, &subject.id, &subject.name, successor)) }
+            };
+        }
+
         let last_id = format!("give-up-{id}");
         let has_choices = has_removal || self.disk.is_some() || !self.apps().is_empty();
         let choices = || {
             html! {
+                @if self.disk.is_none() && has_removal {
+                    p { "Write a new card with the same name, and plug the board in: the cluster then offers to bring its apps back." }
+                    div.buttons { a.button href=(departure::address(&subject.id)) { "Replace it by another board …" } }
+                }
                 @if let Err(note) = &self.waiting { (note) }
                 @for status in self.apps() {
                     @let name = status.app.name.as_str();

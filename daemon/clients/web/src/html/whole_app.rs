@@ -152,25 +152,33 @@ pub(super) fn moving(view: &View<'_>, app: &str, id: &str, full: Option<&str>) -
     let disks = storage::data_disks(view).unwrap_or_default();
     let mut places = Vec::new();
     let mut nodes: Vec<&Node> = boards(view).collect();
-    nodes.sort_by_key(|node| Some(node.description.hostname.as_str()) == full);
+    // The first place is preselected.
+    nodes.sort_by_key(|node| {
+        let is_active = node.spec.availability == model::Availability::Active;
+        (!is_active, Some(node.description.hostname.as_str()) == full)
+    });
     for node in nodes {
         let (id, board) = (&node.id, &node.description.hostname);
         let own = disks
             .iter()
             .filter(|disk| disk.node_id == id.as_str() && disk.state == DiskState::InUse);
-        let own: Vec<_> = own
-            .map(|disk| {
-                (
-                    format!("{id}/{}", disk.id()),
-                    format!("{board}: {}", disk.summary()),
-                )
-            })
-            .collect();
-        let card = match own.is_empty() {
+        let (of_backups, own): (Vec<_>, Vec<_>) = own.partition(|disk| disk.has_backups);
+        let place = |disk: &&model::DataDisk| {
+            let mark = if disk.has_backups {
+                " (has the backups)"
+            } else {
+                ""
+            };
+            let label = format!("{board}: {}{mark}", disk.summary());
+            (format!("{id}/{}", disk.id()), label)
+        };
+
+        let card = match own.is_empty() && of_backups.is_empty() {
             true => (id.to_string(), board.clone()),
             false => (format!("{id}/{CARD}"), format!("{board}: {CARD}")),
         };
-        places.extend(own.into_iter().chain([card]));
+        places.extend(own.iter().map(place).chain([card]));
+        places.extend(of_backups.iter().map(place));
     }
     let fields = html! {
         p { (view.title(app)) " keeps running while its files are copied, and then stops for a moment." }
@@ -224,7 +232,22 @@ pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup 
                 .absent_backups()
                 .unwrap_or_else(|| "no place has all of its backups".to_owned()),
         };
-        return html! { p { "The app needs " (lost) ", as " (reason) ". " a href="#/storage" { "See the volumes" } } };
+        // Storage does not list the volumes of a board that was removed.
+        let is_removed = |board: &String| {
+            view.state
+                .nodes
+                .iter()
+                .all(|node| node.description.hostname != *board)
+        };
+        let forgotten =
+            unsaved.filter(|volume| !volume.is_replicated && status.lost_boards.iter().any(is_removed));
+        return html! {
+            p { "The app needs " (lost) ", as " (reason) ". " a href="#/storage" { "See the volumes" } }
+            @if let Some(volume) = forgotten {
+                @let loss = format!("The app starts without the files of {}.", view.volume_name(&volume.name));
+                (Target("/act/storage", &[("volume", &volume.name)]).confirm(&format!("{id}-empty"), &loss, ("start-empty", "Start without the data")))
+            }
+        };
     };
     let loss = status.recovery_loss(offer, &|time| view.time(time));
     let mut places: Vec<_> = boards(view)

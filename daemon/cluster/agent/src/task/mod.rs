@@ -67,6 +67,8 @@ pub(crate) async fn drive(
         if was_interrupted(&driver.task) && !driver.was_revived().await {
             driver.revive().await;
         }
+        driver.worker.boot.note_revived(&driver.task.id);
+        driver.worker.touch();
         driver.worker.interrupted.forget(&driver.task.id).await;
     }
     while Box::pin(driver.advance()).await {}
@@ -295,10 +297,14 @@ async fn runs(controller: &dyn Controller) -> bool {
     }
 }
 
-/// Recreates a task's container once the board has its networks, and starts it if it was running before.
+/// Recreates a task's container once the board has its networks and its dependencies are up, and starts it if it was running before.
 async fn make_again(worker: &WorkerState, task: &Task, controller: &dyn Controller) -> Result<(), Error> {
     Box::pin(network_state::tunnel_is_known(&worker.networks, task)).await;
     network_state::ready(&mut worker.networks.applied(), task).await;
+    if task.status.state != TaskState::Ready {
+        Box::pin(crate::order::await_dependencies(worker, task)).await;
+    }
+
     let (mut renewed, mut last_error) = (false, LastMessage::default());
     let mut pauses = PAUSES.into_iter();
     loop {

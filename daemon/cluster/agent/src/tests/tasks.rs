@@ -514,3 +514,32 @@ async fn tasks_end_with_their_board_and_begin_again_with_it() {
     soon(fake.does("start t", 2)).await;
     assert_eq!(worker.statuses()[0].1.state, TaskState::Running);
 }
+
+/// The order is neither that of the tasks' IDs nor its reverse.
+#[tokio::test]
+async fn a_board_stops_and_starts_its_tasks_by_their_dependencies() {
+    let (dir, fake, worker) = open_new().await;
+    for (name, dependency) in [("b", "a"), ("a", "c"), ("c", "")] {
+        let mut task = task(name, TaskState::Running);
+        (task.service_id, task.origin.service_name) = (name.into(), name.to_owned());
+        if !dependency.is_empty() {
+            task.origin.service_labels = [("bramble.depends_on".to_owned(), dependency.to_owned())].into();
+        }
+        assign(&worker, task, false).await;
+        comes_to(&worker, name, TaskState::Running).await;
+    }
+    let calls = |fake: &Fake, verb: &str| -> String {
+        let done = fake.done.borrow();
+        done.iter().filter_map(|call| call.strip_prefix(verb)).collect()
+    };
+
+    worker.close().await;
+    worker.switch_off(Duration::from_secs(600)).await;
+    assert_eq!(calls(&fake, "shutdown "), "bac");
+    drop(worker);
+
+    let rebooted = Fake::default();
+    let _worker = open(dir.path(), "2", &rebooted).await;
+    soon(rebooted.does("start b", 1)).await;
+    assert_eq!(calls(&rebooted, "start "), "cab");
+}

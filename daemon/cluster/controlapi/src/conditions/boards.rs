@@ -2,10 +2,15 @@
 
 use super::full_disks;
 use crate::ClusterView;
-use crate::nodes::successor_advice;
+use crate::nodes::{successor, successor_advice};
 use crate::standby;
-use model::{Condition, ConditionKind, Node, NodeState, Subject, Timestamp, UPDATING};
+use management::{BoardAction, OperationSpec, Phase};
+use model::{
+    Condition, ConditionKind, Node, NodeState, Notice, RemedyAction, Subject, Timestamp, UPDATING, notice,
+};
 
+/// The time that a drain has to begin the moves of its volumes, in seconds.
+const DRAIN_GRACE: i64 = 20;
 /// The time for which a board that is being updated may be away, in seconds.
 const RESTART_LIMIT: i64 = 15 * 60;
 /// The time that a manager has to open its store after its session began, in seconds.
@@ -50,15 +55,49 @@ fn of_board(cluster: &ClusterView, node: &Node) -> Vec<Condition> {
         let condition = Condition::new(ConditionKind::ManagerUnreachable, message).since(since);
         found.push(condition.advise("check that no firewall blocks its port 2377"));
     }
+    found.extend(left_by_drain(cluster, node));
     found
 }
 
+/// A drain moves only the volumes of services that run, so a board that looks empty may not be.
+fn left_by_drain(cluster: &ClusterView, node: &Node) -> Option<Condition> {
+    let (view, since) = (&cluster.view, *cluster.reports.drained.get(&node.id)?);
+    let is_moving = view.operations().any(|one| match &one.spec {
+        OperationSpec::Board(spec) => one.is_active() && spec.node == node.id,
+        OperationSpec::Move(spec) => one.is_active() && spec.from == node.id,
+        _ => false,
+    });
+    if is_moving || node.spec.labels.contains_key(UPDATING) || cluster.seconds_since(since) < DRAIN_GRACE {
+        return None;
+    }
+
+    let is_here = |copy: &model::LocalCopy| copy.node == node.id && copy.contents == model::Contents::Files;
+    let left = view
+        .local_volumes()
+        .filter(|volume| !volume.is_folder() && volume.primary().is_some_and(is_here));
+    let left: Vec<String> = left.map(|volume| volume.name.clone()).collect();
+    let name = &node.description.hostname;
+    (!left.is_empty()).then(|| {
+        let message = notice!["the board is drained, and still has the only copy of ", Notice::volumes(&left)];
+        Condition::new(ConditionKind::DataOnDrainedBoard, message).since(since).advise(format!(
+            "before you unplug it for good: bramble board retire {name}. To use it again: docker node update --availability active {name}"
+        ))
+    })
+}
+
 fn of_down_board(cluster: &ClusterView, node: &Node, since: Timestamp) -> Vec<Condition> {
-    let mut condition = down().since(since);
+    let mut condition = down(node).since(since);
     if node.spec.labels.contains_key(UPDATING) && cluster.seconds_since(since) < RESTART_LIMIT {
         condition = restarting().since(since);
-    } else if let Some(advice) = successor_advice(&cluster.view, node) {
-        condition = condition.advise(advice);
+    } else if let Some(title) = departure(cluster, node) {
+        let advice = format!("the operation \"{title}\" is under way");
+        condition = condition.passing().advise(advice);
+    } else if let Some((new, advice)) =
+        successor(&cluster.view, node).zip(successor_advice(&cluster.view, node))
+    {
+        condition = condition
+            .advise(advice)
+            .offer(RemedyAction::ReplaceBoard, new.id.as_str());
     }
     let clock = cluster.wrong_clocks.contains(&node.id).then(|| {
         let clock = Condition::new(ConditionKind::Clock, "its clock may be wrong").since(since);
@@ -78,15 +117,31 @@ fn awaited_standby(node: &Node) -> Condition {
     ))
 }
 
-fn down() -> Condition {
-    Condition::new(ConditionKind::BoardDown, "the board does not answer").advise(
+/// The title of the operation that takes a board out of the cluster, once that expects the board to be down.
+fn departure<'a>(cluster: &'a ClusterView, node: &Node) -> Option<&'a str> {
+    let open = cluster
+        .view
+        .operations()
+        .filter(|one| !one.status.state.has_ended());
+    let mut own = open.filter(|one| match &one.spec {
+        OperationSpec::Board(spec) if spec.node == node.id => {
+            matches!(spec.action, BoardAction::Replace(_)) || one.status.phase == Phase::Removing
+        }
+        _ => false,
+    });
+    own.next().map(|one| one.title.as_str())
+}
+
+fn down(node: &Node) -> Condition {
+    Condition::new(ConditionKind::BoardDown, "the board does not answer").advise(format!(
         "check its power and network cable. Meanwhile its services run on other boards where possible. If the board is gone for \
-         good, remove it with \"docker node rm\"",
-    )
+         good: bramble board replace {}",
+        node.description.hostname
+    ))
 }
 
 fn restarting() -> Condition {
-    Condition::new(ConditionKind::BoardDown, "the board restarts for its update")
+    Condition::new(ConditionKind::BoardDown, "the board restarts")
         .passing()
         .advise("this takes a few minutes. If the board does not come back, check its console")
 }

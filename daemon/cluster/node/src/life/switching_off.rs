@@ -7,8 +7,11 @@ use super::Parts;
 use agent::Worker;
 use std::time::Duration;
 
-/// The grace period for tasks. The daemon's unit allows 90 seconds in total.
-const TASKS_TIMEOUT: Duration = Duration::from_secs(25);
+/// The longest time for all tasks to stop, one after another.
+const TASKS_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+
+/// The time that the daemon needs afterwards, to close volumes and its store.
+const REST: Duration = Duration::from_secs(90);
 
 impl Parts {
     /// Ends tasks and closes volumes if the board is being restarted or switched off; nothing if only the daemon stops.
@@ -17,6 +20,7 @@ impl Parts {
             return;
         }
         tracing::info!("the board is shutting down: stopping its tasks");
+        appliance::slots::restart::extend_stop_timeout(TASKS_TIMEOUT + REST);
         tasks.switch_off(TASKS_TIMEOUT).await;
         self.engine.replication.switch_off().await;
     }

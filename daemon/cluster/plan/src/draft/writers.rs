@@ -6,7 +6,7 @@
 //! | orchestrator | tasks and what they are to be; all else of services |
 //! | scheduler | nodes for tasks, and their status until they have one |
 //! | volumes | replicated volumes: their copies, and which board writes; local volumes |
-//! | operations | operations, and what their commits change: the boards of volumes, constraints that name these boards, standalone containers; volumes' last backups, the status of the places of backups; tried releases; the images of apps, whole services and undone versions at an update's release or way back, the state of their updates and rehearsals, and their wishes; nodes' labels after a fire, and their availability during a system update |
+//! | operations | operations, and what their commits change: the boards of volumes, constraints that name these boards, standalone containers; volumes' last backups, the status of the places of backups; tried releases; the images of apps, whole services and undone versions at an update's release or way back, the state of their updates and rehearsals, and their wishes; nodes' labels after a fire or a replacement, and their availability during a system update or an operation on a board |
 //! | apps | apps: their versions, boards, images and outcomes; the wishes of an app without services end |
 //! | lost nodes | the status of tasks whose node can't tell it any more |
 //! | task reaper | removes tasks |

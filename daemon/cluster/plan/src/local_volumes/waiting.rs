@@ -125,6 +125,14 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
     });
     let stack = service.and_then(|service| service.spec.stack());
     let other = other.map_or_else(|| "BOARD".to_owned(), |node| draft.node_name(node));
+    let without_backup = mismatch.unwrap_or(Mismatch::Absent).acceptance(name, board);
+    let volume = &anchor.volume;
+    let has_backup = volume.last_backup.is_some() || volume.second_backup.is_some();
+    if !has_backup && !volume.is_folder() && mismatch.is_none() {
+        let advice = format!("{first}{without_backup}, as the cluster knows no backup of them");
+        return (message, Some(advice));
+    }
+
     let with_files = match anchor.volume.is_folder() {
         true => format!("\"bramble volume use {name} {other}\" continues with the same folder on {other}"),
         false if mismatch.is_some() => Mismatch::restoration(name, stack),
@@ -136,7 +144,6 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
             format!("\"bramble restore --volume {name} --board {other}\" continues from the last backup")
         }
     };
-    let without_backup = mismatch.unwrap_or(Mismatch::Absent).acceptance(name, board);
     (message, Some(format!("{first}{with_files}, {without_backup}")))
 }
 

@@ -67,6 +67,7 @@ fn boards_of_rule(draft: &Draft<'_>, operation: &Operation) -> Vec<NodeId> {
                     .filter_map(|local| Some(local.copy.as_ref()?.node.clone())),
             );
         }
+        (OperationSpec::Board(spec), ..) => boards.extend(super::boards::needed_boards(operation, spec)),
         (OperationSpec::Rehearse(_), Phase::Watching, _) => {
             boards.extend(
                 status
@@ -112,7 +113,9 @@ fn boards_of_step(draft: &Draft<'_>, operation: &Operation) -> Vec<NodeId> {
     let place = match &step.action {
         // A system update restarts boards itself, and waits as long as its user has said.
         Action::System(_) => return Vec::new(),
-        Action::Backup(BackupStep::Check { place, .. }) => Some(*place),
+        // These steps take their board away.
+        Action::Board(step) if *step != management::BoardStep::ListImages => return Vec::new(),
+        Action::Backup(BackupStep::Check { place, .. } | BackupStep::Relocate { place, .. }) => Some(*place),
         Action::Backup(_) => Some(operation.spec.backup_place()),
         _ => None,
     };

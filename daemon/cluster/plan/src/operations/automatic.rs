@@ -92,7 +92,7 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
     }
 }
 
-fn app_of<'d>(draft: &'d Draft<'_>, task: &Task) -> &'d str {
+pub(super) fn app_of<'d>(draft: &'d Draft<'_>, task: &Task) -> &'d str {
     draft
         .service(&task.service_id)
         .map_or("", |service| service.app())
@@ -194,7 +194,7 @@ pub(crate) fn plan_move(draft: &Draft<'_>, task: &Task, binding: &Binding) -> Re
 }
 
 /// Adds the volumes that have to go along because their tasks share one, and returns all these tasks.
-fn add_related(draft: &Draft<'_>, spec: &mut Move) -> Vec<Task> {
+pub(super) fn add_related(draft: &Draft<'_>, spec: &mut Move) -> Vec<Task> {
     loop {
         spec.volumes.sort();
         spec.volumes.dedup();

@@ -9,6 +9,7 @@ mod apps;
 pub(crate) mod automatic;
 mod backups;
 pub(crate) mod balance;
+pub(crate) mod boards;
 mod claims;
 mod disaster_recovery;
 mod failure;
@@ -34,6 +35,7 @@ mod updates;
 
 pub(crate) use absence::absent_board;
 pub use backups::volumes_saved_by;
+pub use boards::plan_departure;
 pub use disaster_recovery::{
     RecoveryInput, RecoveryWay, RestoringBoard, complete_recovery, place_volumes, prepare_recovery,
 };
@@ -78,6 +80,8 @@ enum Next {
 fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcome>) -> Result<Next, Failure> {
     match operation.spec.clone() {
         OperationSpec::Balance(spec) => balance::next(draft, operation, &spec),
+        OperationSpec::Board(spec) => boards::next(draft, operation, &spec, outcome),
+        OperationSpec::PrepareShutdown => Ok(boards::shutdown::next(draft, operation)),
         OperationSpec::Import(spec) => imports::next(operation, spec, outcome),
         OperationSpec::PutBack(spec) => put_back::next(draft, operation, spec, outcome),
         OperationSpec::RepairFiles(spec) => repairs::next(draft, operation, &spec, outcome),
@@ -130,7 +134,9 @@ fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
             apps::protect::undo(draft, operation);
             Vec::new()
         }
+        OperationSpec::Board(spec) => boards::undo(draft, operation, spec),
         OperationSpec::Import(_)
+        | OperationSpec::PrepareShutdown
         | OperationSpec::PutBack(_)
         | OperationSpec::RepairFiles(_)
         | OperationSpec::Balance(_)
@@ -152,7 +158,8 @@ pub fn check_operation(
     now: Timestamp,
     rng: &mut impl Rng,
 ) -> Result<Notice, String> {
-    let draft = Draft::new(view, reports, now, rng);
+    let mut draft = Draft::new(view, reports, now, rng);
+    boards::assume_labels(&mut draft, spec);
     claims::check_imports(&draft, spec.volumes())?;
     check_spec(&draft, spec)
 }
@@ -183,6 +190,8 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<Notice, String>
     claims::check(draft, None, &claims::locks_of_spec(draft, spec)).map_err(Conflict::refusal)?;
     match spec {
         OperationSpec::Balance(spec) => balance::check(draft, spec),
+        OperationSpec::Board(spec) => boards::check(draft, spec),
+        OperationSpec::PrepareShutdown => boards::shutdown::check(draft),
         OperationSpec::Import(spec) => imports::check(draft, spec),
         OperationSpec::PutBack(spec) => put_back::check(draft, spec),
         OperationSpec::RepairFiles(spec) => repairs::check(draft, spec),
@@ -214,6 +223,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         return;
     }
     backups::data_disk::follow(draft);
+    boards::rename::follow_places(draft);
     let is_open = |operation: &&Arc<Operation>| !is_history(operation);
     let mut open: Vec<_> = draft.operations().filter(is_open).cloned().collect();
     // The late clean-up of an ended operation can't be queued, so it takes its turns first.

@@ -6,6 +6,7 @@
 //! | the swap of a restore, also of an unfinished one | those that mount its volumes, or will | held |
 //! | the last pass of an update's backup | those that write its volumes, and the updated ones | held |
 //! | the last copy of a protection | all but jobs | held |
+//! | the shutdown of all boards | those that depend on a service of another board | held |
 //! | the last copy of a move | dependants among the volumes' users; the board stops the others | held |
 //!
 //! A held task exists, and starts once the reason is gone. A service stops after the stopping services that depend on it, as those may
@@ -113,6 +114,9 @@ pub(super) fn is_held_by(draft: &Draft<'_>, operation: &Operation, task: &Task) 
                     .is_some_and(|service| service.app() == spec.app)
                 && switch::is_switching(draft, operation)
         }
+        OperationSpec::PrepareShutdown => {
+            !task.is_job() && operation.status.stopped.contains(&task.service_id)
+        }
         OperationSpec::Move(spec) => {
             is_moved_by(operation, task) && dependants_in_move(draft, spec).contains(&task.service_id)
         }
@@ -145,11 +149,20 @@ fn may_run(draft: &Draft<'_>, task: &Task) -> bool {
 
 /// True if a service that is to stop has to wait for its dependants.
 pub(crate) fn awaits_dependants(draft: &mut Draft<'_>, service: &Service) -> bool {
+    awaits_stop_of(draft, service, &|_, _| false)
+}
+
+/// The same if other tasks are about to stop too, for the reason that `will_stop` knows.
+pub(crate) fn awaits_stop_of(
+    draft: &mut Draft<'_>,
+    service: &Service,
+    will_stop: &dyn Fn(&Draft<'_>, &Task) -> bool,
+) -> bool {
     let (mut waits, mut deadlines) = (false, Vec::new());
     for dependant in dependencies::dependants(draft, service) {
         for task in draft.tasks_of(&dependant.id).filter(|task| may_run(draft, task)) {
             if task.is_wanted() {
-                waits |= is_switched_off(draft, &dependant) || holds(draft, task);
+                waits |= is_switched_off(draft, &dependant) || holds(draft, task) || will_stop(draft, task);
             } else {
                 let told = draft.stored(&task.id).filter(|stored| !stored.is_wanted());
                 let since = told.map_or(draft.now, |stored| stored.meta.updated_at);
@@ -178,6 +191,7 @@ fn other_services(draft: &Draft<'_>, operation: &Operation) -> Vec<ServiceId> {
             .collect()
     };
     match &operation.spec {
+        OperationSpec::PrepareShutdown => operation.status.stopped.clone(),
         OperationSpec::ProtectApp(spec) => members(&spec.app),
         OperationSpec::RemoveApp(spec) => members(&spec.app),
         OperationSpec::RestoreApp(spec) => super::restores::swap::app_of(draft, operation, spec)

@@ -7,7 +7,7 @@
 //! stops; with stop-first the old one stops just then, so that the slot is empty for no longer than a stop and a start
 //! take. A successor that does not come so far is given up, and the old task stays.
 //!
-//! [`crate::relief`] chooses its own tasks and boards, and moves them in the same way.
+//! [`crate::relief`] chooses its own tasks and boards, and moves them in the same way. So does a drain ([`planned`]), whose old task never stays.
 
 pub(crate) mod stateless;
 
@@ -16,6 +16,7 @@ use crate::draft::{Draft, HostState, Subject, takes_tasks};
 use crate::local_volumes::Binding;
 use crate::new_task::{StartConditions, create};
 use crate::orchestrator::handover::{goes_on, is_prepared};
+use crate::orchestrator::restart::planned;
 use crate::orchestrator::update::settings::start_limit;
 use crate::scheduler::{Rebalancer, is_recent_failure};
 use crate::slots::{self, SlotKey, Slots};
@@ -83,9 +84,14 @@ fn is_uneven(draft: &Draft<'_>, service: &Service) -> bool {
 }
 
 /// The order in which a task stops and its replacement starts.
-fn update_order(service: &Service) -> UpdateOrder {
-    let config = service.spec.update_config.as_ref();
-    config.and_then(|config| config.order).unwrap_or_default()
+fn update_order(draft: &Draft<'_>, service: &Service, old: &Task) -> UpdateOrder {
+    let named = service
+        .spec
+        .update_config
+        .as_ref()
+        .and_then(|config| config.order);
+    let of_drain = || planned::must_leave(draft, old).then(|| planned::default_order(draft, service));
+    named.or_else(of_drain).unwrap_or_default()
 }
 
 /// True if its tasks are where a replicated volume is open, or where their local data is.
@@ -115,16 +121,23 @@ fn go_on(draft: &mut Draft<'_>, service: &Service) {
         .filter(|task| is_under_way(draft, task))
         .cloned()
         .collect();
-    let order = update_order(service);
     for mover in movers {
         let Some(old) = predecessor(draft, &mover).cloned() else {
             continue;
         };
-        let far_enough = match order {
-            UpdateOrder::StartFirst => mover.status.state == TaskState::Running,
-            UpdateOrder::StopFirst => is_prepared(&mover),
+        // A successor that stops first is held in the state ready.
+        let far_enough = match mover.desired_state {
+            TaskState::Ready => is_prepared(&mover),
+            _ => mover.status.state == TaskState::Running,
         };
         let until = draft.deadline(mover.made_at(), start_limit(draft, service));
+
+        let is_stuck = until.is_none() || mover.node_id.is_none() && mover.status.err.is_some();
+        if planned::must_leave(draft, &old) && (far_enough || is_stuck) {
+            draft.want(&old.id, TaskState::Shutdown);
+            continue;
+        }
+
         // The program may have saved its first files while the successor's board pulled the image.
         if far_enough && !stateless::has_saved_files(draft, &old) {
             draft.want(&old.id, TaskState::Shutdown);
@@ -243,7 +256,7 @@ pub(crate) fn move_task(draft: &mut Draft<'_>, service: &Service, task: &Task, t
     if !draft.may_create(&service.id) {
         return;
     }
-    let order = update_order(service);
+    let order = update_order(draft, service, task);
     let conditions = StartConditions {
         replaces: Some(task.id.clone()),
         at_once: order == UpdateOrder::StartFirst,

@@ -79,6 +79,7 @@ fn is_moving_data(view: &View) -> bool {
             && matches!(
                 one.spec,
                 OperationSpec::Balance(_)
+                    | OperationSpec::Board(_)
                     | OperationSpec::MoveApp(_)
                     | OperationSpec::Move(_)
                     | OperationSpec::MoveReplicated(_)

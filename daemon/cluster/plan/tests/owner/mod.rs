@@ -7,6 +7,7 @@
 //!
 //! [`concurrent`] has an owner who does not wait, and [`room`] has crowded boards and sleep. `OWNER_SEEDS=100..200` runs other seeds.
 
+pub mod boards;
 mod concurrent;
 pub mod home;
 mod jobs;
@@ -34,7 +35,7 @@ const STEPS_PER_SEED: usize = 10;
 
 type Step = fn(&mut Home, &mut StdRng);
 
-const STEPS: [(&str, Step); 23] = [
+const STEPS: [(&str, Step); 26] = [
     ("edit, and roll back", edit),
     ("rename a volume", rename),
     ("update", update),
@@ -46,6 +47,9 @@ const STEPS: [(&str, Step); 23] = [
     ("remove, and install again", reinstall),
     ("lose a board", lose_board),
     ("lose a card", lose_card),
+    ("retire a board", boards::retire),
+    ("replace a dead board", boards::replace_dead),
+    ("rename a board", boards::rename),
     ("lose a volume", wrong_data::lose_volume),
     ("go back in time", wrong_data::go_back_in_time),
     ("protect", protect),

@@ -8,7 +8,7 @@ down 1
 pass 48h
 show postgres
   postgres.1 ok on n1: shutdown, is running
-  postgres.1 ok on nowhere: running, is pending (volume db is on board-1, which is down. Switch board-1 on. If it is lost: "bramble restore --volume db --board board-2" continues from the last backup, "bramble volume start-empty db" continues without the files)
+  postgres.1 ok on nowhere: running, is pending (volume db is on board-1, which is down. Switch board-1 on. If it is lost: "bramble volume start-empty db" continues without the files, as the cluster knows no backup of them)
 empty db
 pass 20s
 show postgres
@@ -42,4 +42,4 @@ leave 3
 pass 20s
 show redis
   redis.1 ok on n3: shutdown, is running
-  redis.1 ok on nowhere: running, is pending (volume cache was on board-3, which was removed from the cluster. "bramble restore --volume cache --board board-1" continues from the last backup, "bramble volume start-empty cache" continues without the files)
+  redis.1 ok on nowhere: running, is pending (volume cache was on board-3, which was removed from the cluster. "bramble volume start-empty cache" continues without the files, as the cluster knows no backup of them)

@@ -8,7 +8,7 @@ pass 1s
 pass 30s
 show postgres
   postgres.1 ok on n1: shutdown, is failed (task: non-zero exit (1))
-  postgres.1 ok on nowhere: running, is pending (volume db was on board-1, which now has another card. "bramble restore --volume db --board board-1" continues from the last backup, "bramble volume start-empty db" continues without the files)
+  postgres.1 ok on nowhere: running, is pending (volume db was on board-1, which now has another card. "bramble volume start-empty db" continues without the files, as the cluster knows no backup of them)
 # The volume is restored.
 files db 1
 pass 1s

@@ -17,4 +17,4 @@ show thumbs
   thumbs.1 ok on n3: running, is running
 show postgres
   postgres.1 ok on n1: shutdown, is running
-  postgres.1 ok on nowhere: running, is pending (volume db is on board-1, which is down. Switch board-1 on. If it is lost: "bramble restore --volume db --board board-3" continues from the last backup, "bramble volume start-empty db" continues without the files)
+  postgres.1 ok on nowhere: running, is pending (volume db is on board-1, which is down. Switch board-1 on. If it is lost: "bramble volume start-empty db" continues without the files, as the cluster knows no backup of them)

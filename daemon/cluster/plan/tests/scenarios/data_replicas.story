@@ -35,5 +35,5 @@ pass 30s
 show shard
   shard.1 ok on n2: running, is running
   shard.2 ok on n3: shutdown, is running
-  shard.2 ok on nowhere: running, is pending (volume shard-2 is on board-3, which is down. Switch board-3 on. If it is lost: "bramble restore --volume shard-2 --board board-1" continues from the last backup, "bramble volume start-empty shard-2" continues without the files)
+  shard.2 ok on nowhere: running, is pending (volume shard-2 is on board-3, which is down. Switch board-3 on. If it is lost: "bramble volume start-empty shard-2" continues without the files, as the cluster knows no backup of them)
   shard.3 ok on n1: running, is running

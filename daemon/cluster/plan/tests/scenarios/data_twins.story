@@ -18,7 +18,7 @@ down 3
 pass 20s
 show postgres
   postgres.1 ok on n3: shutdown, is running
-  postgres.1 ok on nowhere: running, is pending (volume db is on board-3, which is down. Switch board-3 on. If it is lost: "bramble restore --volume db --board board-1" continues from the last backup, "bramble volume start-empty db" continues without the files)
+  postgres.1 ok on nowhere: running, is pending (volume db is on board-3, which is down. Switch board-3 on. If it is lost: "bramble volume start-empty db" continues without the files, as the cluster knows no backup of them)
 up 3
 pass 20s
 start move db 3 2

@@ -27,4 +27,4 @@ down 3
 pass 20s
 show idle
   idle.1 idle on n3: shutdown, is running
-  idle.1 idle on nowhere: running, is pending (volume unused is on board-3, which is down. Switch board-3 on. If it is lost: "bramble restore --volume unused --board board-1" continues from the last backup, "bramble volume start-empty unused" continues without the files)
+  idle.1 idle on nowhere: running, is pending (volume unused is on board-3, which is down. Switch board-3 on. If it is lost: "bramble volume start-empty unused" continues without the files, as the cluster knows no backup of them)

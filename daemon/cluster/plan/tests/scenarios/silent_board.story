@@ -42,7 +42,7 @@ show operations
   move db from board-1 to board-2: running
 show postgres
   postgres.1 ok on n1: shutdown, is running
-  postgres.1 ok on nowhere: running, is pending (volume db is on board-1, which is down. Switch board-1 on. If it is lost: "bramble restore --volume db --board board-2" continues from the last backup, "bramble volume start-empty db" continues without the files)
+  postgres.1 ok on nowhere: running, is pending (volume db is on board-1, which is down. Switch board-1 on. If it is lost: "bramble volume start-empty db" continues without the files, as the cluster knows no backup of them)
 show pinned
   pinned.1 ok on n1: shutdown, is running
   pinned.1 ok on nowhere: running, is pending (no suitable node (scheduling constraints not satisfied on 2 nodes; 1 node not available for new tasks))

@@ -296,6 +296,7 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
                 ..StepOutput::default()
             });
         }
+        Action::Board(step) => act_on_board(simulated, node, step),
         Action::StartRehearsal | Action::EndRehearsal | Action::RemoveNodes(_) | Action::RemoveApp(_) => {
             act_as_leader(simulated, id, action)
         }
@@ -353,6 +354,21 @@ fn settle(
     match disks.failed_swaps.contains(&swap) {
         true => StepEvent::Failed("input/output error".to_owned()),
         false => StepEvent::Done(StepOutput::default()),
+    }
+}
+
+fn act_on_board(simulated: &mut SimulatedCluster, node: &NodeId, step: &management::BoardStep) {
+    use management::BoardStep;
+    let number = node.as_str()[1..].parse().unwrap();
+    let start = simulated.now.to_string();
+    match step {
+        BoardStep::Leave | BoardStep::SwitchOff => simulated.board_is(number, model::NodeState::Down),
+        BoardStep::Restart => simulated.edit_node(number, |node| node.membership.start = Some(start)),
+        BoardStep::Rename(name) => simulated.edit_node(number, |node| {
+            let former = std::mem::replace(&mut node.description.hostname, name.clone());
+            node.note_former_name(&former);
+        }),
+        BoardStep::ListImages => {}
     }
 }
 

@@ -88,6 +88,14 @@ pub async fn is_under_way(paths: &Paths) -> bool {
     }
 }
 
+/// Asks systemd not to kill the stopping daemon for this long. The unit's own timeout is for a daemon that hangs.
+pub fn extend_stop_timeout(time: Duration) {
+    let microseconds = u32::try_from(time.as_micros()).unwrap_or(u32::MAX);
+    if let Err(error) = sd_notify::notify(&[sd_notify::NotifyState::ExtendTimeoutUsec(microseconds)]) {
+        tracing::warn!(%error, "extending systemd's timeout failed: programs that stop slowly may be killed");
+    }
+}
+
 /// Switches the board off.
 ///
 /// # Errors

@@ -91,6 +91,8 @@ kinds! {
     BoardCrowded = "board-crowded", Warning;
     /// The board could take apps from a busy board.
     BoardUnderused = "board-underused", Hint;
+    /// The board is drained, and still has the only copy of a volume.
+    DataOnDrainedBoard = "data-on-drained-board", Warning;
     /// The runtime hangs for containers of the board.
     ContainerHangs = "container-hangs", Warning;
     /// A data disk of the board is not plugged in, or was ejected.

@@ -58,7 +58,7 @@ pub fn healing(task: &Task, story: &mut StepReport) -> Result<()> {
     )?;
 
     story.step("  and is repaired with consent", &log, || {
-        machine.sh("bramble board repair $(hostname)").ok()?;
+        machine.sh("bramble board repair --yes $(hostname)").ok()?;
         load_image(machine)?;
         machine
             .sh(&format!(

@@ -22,6 +22,7 @@ pub(crate) fn routes() -> Router<ApiState> {
     let mut routes = Router::new()
         .route("/bramble/applications", get(list))
         .route("/bramble/balance", get(balance))
+        .route("/bramble/nodes/{id}/departure", get(super::nodes::departure))
         .route("/bramble/applications/{name}/remove", put(remove));
     for wish in [
         AppWish::Stop,

@@ -57,6 +57,29 @@ pub(crate) async fn inspect(
     Ok(Json(find(state.backend.view().await?.nodes(), &id)?))
 }
 
+/// `GET /bramble/nodes/{id}/departure`
+pub(crate) async fn departure(
+    State(state): State<ApiState>,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Json<management::DeparturePlan>, HttpError> {
+    let view = state.backend.view().await?;
+    let node = find(view.nodes(), &id)?;
+    let successor = query
+        .text("successor")
+        .map(|id| find(view.nodes(), id))
+        .transpose()?;
+
+    let choices = management::Departure {
+        successor: successor.map(|node| node.id),
+        same_folders: query.flag("same_folders"),
+        leaves_files: query.flag("leaves_files"),
+        given_up: Vec::new(),
+    };
+    let plan = view.departure(&node.id, choices);
+    Ok(Json(plan.ok_or_else(|| Error::not_found(format!("node {id}")))?))
+}
+
 /// `GET /bramble/nodes/{id}/board`: a node's report on its board. Docker has no such route.
 pub(crate) async fn board(
     State(state): State<ApiState>,

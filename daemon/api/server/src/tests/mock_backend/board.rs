@@ -80,6 +80,15 @@ impl crate::backend::diagnostics::Diagnostics for MockBackend {
 #[async_trait]
 impl crate::backend::hardware::Hardware for MockBackend {
     fn blink(&self) {}
+    async fn plan_reset(&self) -> management::ResetPlan {
+        management::ResetPlan::default()
+    }
+    fn reset(&self) -> Result<(), Error> {
+        Ok(())
+    }
+    async fn repair(&self) -> Result<(), Error> {
+        Ok(())
+    }
     async fn set_wifi(&self, _: model::WifiSettings) -> Result<(), Error> {
         Ok(())
     }

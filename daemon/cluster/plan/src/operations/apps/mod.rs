@@ -104,7 +104,7 @@ pub(super) fn parts_of<'d>(
 }
 
 /// Takes over the result of a part that has ended.
-fn collect(operation: &mut Operation, part: &Operation) -> Result<(), Failure> {
+pub(super) fn collect(operation: &mut Operation, part: &Operation) -> Result<(), Failure> {
     for note in &part.status.notes {
         add_note(&mut operation.status, part.status.mentions.notice(note));
     }

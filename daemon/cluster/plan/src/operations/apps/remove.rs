@@ -55,7 +55,7 @@ fn boards(draft: &Draft<'_>, spec: &RemoveApp) -> BTreeSet<NodeId> {
 }
 
 /// The step after one that has succeeded. These are no clean-up steps, which a board that was away would run after a new installation.
-fn delete_next(draft: &Draft<'_>, operation: &Operation, spec: &RemoveApp) -> Next {
+fn delete_next(draft: &mut Draft<'_>, operation: &Operation, spec: &RemoveApp) -> Next {
     if draft
         .mounting_tasks()
         .any(|task| followers::mounts_any(task, &spec.volumes) && !draft.is_stopped(task))
@@ -76,9 +76,24 @@ fn delete_next(draft: &Draft<'_>, operation: &Operation, spec: &RemoveApp) -> Ne
             });
             Step::on(&node, Action::RemoveVolumes(names))
         }
-        (None, None) => return Next::Finish(Vec::new()),
+        (None, None) => {
+            forget_lost_copies(draft, spec);
+            return Next::Finish(Vec::new());
+        }
     };
     Next::Phase(Phase::Removing, Some(step))
+}
+
+/// No board reports the deletion of a copy that is lost, so a new installation would wait for that copy.
+fn forget_lost_copies(draft: &mut Draft<'_>, spec: &RemoveApp) {
+    for name in &spec.volumes {
+        draft.edit_local_volume(name, |draft, volume| {
+            let is_lost = |copy: &model::LocalCopy| {
+                draft.node(&copy.node).is_none() || copy.contents == model::Contents::Missing
+            };
+            volume.copies.retain(|copy| !is_lost(copy));
+        });
+    }
 }
 
 pub(in crate::operations) fn next(

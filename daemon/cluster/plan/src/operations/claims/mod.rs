@@ -39,7 +39,7 @@ pub(super) enum Resource {
     Schedule,
     /// The cluster's objects, which are not worth saving while the cluster is restored.
     Store,
-    /// The boards' systems.
+    /// The boards themselves: only one at a time restarts or leaves, which keeps the quorum.
     System,
     /// Shared by all operations.
     Cluster,

@@ -20,7 +20,7 @@ pub(in crate::operations) fn locks_of_spec(draft: &Draft<'_>, spec: &OperationSp
     let app = spec.app().or(updated.map(|service| service.app()));
     let own = match spec {
         OperationSpec::Rehearse(_) => Some(Resource::Rehearsal),
-        OperationSpec::UpdateSystem(_) => Some(Resource::System),
+        OperationSpec::UpdateSystem(_) | OperationSpec::Board(_) => Some(Resource::System),
         OperationSpec::RestoreCluster(_) => Some(Resource::Schedule),
         _ => app.map(|name| Resource::App(name.to_owned())),
     };
@@ -127,6 +127,13 @@ fn of_step(draft: &Draft<'_>, step: &Step) -> Vec<Claim> {
         return Vec::new();
     }
     let mut boards = step.boards();
+    // No job may write to a repository between its copy and the commit of its new location.
+    if matches!(
+        step.action,
+        Action::Backup(management::BackupStep::Relocate { .. })
+    ) {
+        boards = draft.nodes().map(|node| node.id.clone()).collect();
+    }
     if boards.is_empty() {
         boards.extend(draft.reports.leader.clone());
     }

@@ -4,6 +4,7 @@
 //! board waits for nothing but the old one's stop, unless that one was still waiting itself; one that ended waits for
 //! the policy's delay or the back-off.
 
+pub(crate) mod planned;
 pub(crate) mod policy;
 pub(crate) mod start;
 
@@ -63,6 +64,12 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
                 if cause == Cause::VolumeHeld
                     && task.status.state == TaskState::Running
                     && stops::awaits_dependants(draft, &service)
+                {
+                    has_successor = true;
+                    continue;
+                }
+                if matches!(cause, Cause::NodeDrained | Cause::Misfit)
+                    && planned::keeps_running(draft, &service, &slot, task)
                 {
                     has_successor = true;
                     continue;
