@@ -9,8 +9,8 @@ pub(crate) const EXAMPLES: &str = "\
 Example:
   bramble shutdown
 
-All boards stop their containers in order, close their volumes and disks, and switch off. Unplug them when their
-green lights have stopped blinking. Once they have power again, the cluster and its apps start by themselves.";
+All boards stop their containers in order, close their volumes and disks, and switch off. Unplug them when
+their green lights have stopped blinking. With power, the cluster and its apps start again by themselves.";
 
 /// `bramble shutdown`
 #[derive(Args)]

@@ -14,17 +14,17 @@ Examples:
   bramble board retire home-1 --dry-run
   bramble board retire home-1
 
-Its volumes, containers, images and backups move to the other boards, also those of stopped apps, and constraints
-that name it follow. It then leaves the cluster, erases the cluster's keys, and switches off. If anything can't
-move, nothing does.";
+Its volumes, containers, images and backups move to the other boards, also those of stopped apps, and
+constraints that name it follow. It then leaves the cluster, erases the cluster's keys, and switches off.
+If anything can't move, nothing does.";
 
 pub(super) const REPLACE_EXAMPLES: &str = "\
 Examples:
-  bramble board replace home-3           to the same board with a new card; without one, to the other boards
+  bramble board replace home-3           to the same board with a new card, or else to the other boards
   bramble board replace home-3 home-4
 
-The apps of a dead board continue from their last backups, and the cluster forgets the board. A board that works is
-retired with its present data. The new board gets its labels.";
+The apps of a dead board continue from their last backups, and the cluster forgets the board. A board that
+works is retired with its present data. The new board gets its labels.";
 
 /// `bramble board retire`
 #[derive(Args)]

@@ -30,15 +30,20 @@ A BOARD is a name, or a node's ID. retire, replace and reset show their plan fir
 pub enum Command {
     /// List the boards.
     #[command(visible_alias = "list")]
+    #[command(after_help = "Example:\n  bramble board ls")]
     Ls(Output),
     /// Let a board's green light blink for 30 seconds.
+    #[command(after_help = "Example:\n  bramble board identify home-2")]
     Identify(One),
     /// Restart a board, after its services have moved or stopped.
+    #[command(after_help = "Example:\n  bramble board restart home-2")]
     Restart(Power),
     /// Switch a board off, after its services have moved or stopped. Its volumes stay on it.
     #[command(visible_alias = "switch-off")]
+    #[command(after_help = "Example:\n  bramble board off home-2")]
     Off(Power),
     /// Give a board another name. Its apps and backups stay as they are.
+    #[command(after_help = "Example:\n  bramble board rename home-2 cellar")]
     Rename(Rename),
     /// Give a board's apps to another board: from their backups, if the board is dead.
     #[command(after_help = departure::REPLACE_EXAMPLES)]
@@ -50,6 +55,7 @@ pub enum Command {
     #[command(after_help = reset::EXAMPLES)]
     Reset(reset::Reset),
     /// Let a board give up containerd's damaged state, although that costs what bramble status names.
+    #[command(after_help = "Example:\n  bramble board repair home-2")]
     Repair(Repair),
 }
 
@@ -67,7 +73,7 @@ pub struct Power {
     /// The board.
     #[arg(value_name = "BOARD")]
     board: String,
-    /// Move no service first. The board still stops its programs in order. This needs no quorum on the board itself.
+    /// Move no service first. On the board itself, this needs no quorum.
     #[arg(long)]
     now: bool,
     /// Do not ask for confirmation.

@@ -116,7 +116,7 @@ impl<'a> Lost<'a> {
                 @if self.disk.is_some() { "Check its cable and its power. Any board will do." } @else { "Check its power and its network cable." }
                 @if !self.apps().is_empty() { " Once it is back, its apps start by themselves, with their data." }
             }
-            @if view.is_admin() && has_choices { (fold(&id, GONE, choices())) }
+            @if view.is_admin() && has_choices && view.state.silence.is_none() { (fold(&id, GONE, choices())) }
         }
     }
 }
