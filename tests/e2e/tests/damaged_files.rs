@@ -14,6 +14,9 @@ use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::path::{Path, PathBuf};
 
+/// Layers are verified only after a program has failed three times, and its restarts back off meanwhile.
+const HEALING_TIMEOUT: std::time::Duration = TIMEOUT.saturating_mul(3);
+
 const SHOP: &str = r#"
 name: shop
 services:
@@ -338,7 +341,7 @@ impl<'a> Home<'a> {
     fn wait_until_well(&self) -> Result<Option<String>> {
         let remedy = self
             .lab
-            .wait_for("the board to heal, or to name a remedy", TIMEOUT, || {
+            .wait_for("the board to heal, or to name a remedy", HEALING_TIMEOUT, || {
                 let conditions = self.board.api("GET", "/bramble/conditions", None)?.ok()?.body;
                 match self.remedy(&conditions) {
                     Some(remedy) => Ok(Some(Some(remedy))),
