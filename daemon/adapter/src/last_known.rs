@@ -47,7 +47,8 @@ impl Adapter {
 
         let voters = members.into_iter().flatten().filter(|member| member.voter);
         let probes = voters.map(|member| async move {
-            let is_there = member.node.as_str() == me || answers(&member.address).await;
+            let is_there =
+                member.node.as_str() == me || self.answers(member.node.as_str(), &member.address).await;
             (member.node, is_there)
         });
         join_all(probes).await
@@ -70,20 +71,21 @@ impl Adapter {
                 || address.ip().to_string(),
                 |peer| peer.announcement.hostname.clone(),
             );
-            (name, answers(&address.to_string()).await)
+            (name, self.answers(&id, &address.to_string()).await)
         });
         Ok(LastKnown::of_managers(join_all(probes).await))
     }
-}
 
-async fn answers(address: &str) -> bool {
-    let connect = async {
-        TcpStream::connect(&node::names::resolve(address).await.ok()?[..])
-            .await
-            .ok()
-    };
-    matches!(
-        tokio::time::timeout(CONNECT_TIMEOUT, Box::pin(connect)).await,
-        Ok(Some(_))
-    )
+    /// True if that very node answers. A board with a new card may have a dead manager's address.
+    async fn answers(&self, node: &str, address: &str) -> bool {
+        // A board that is off is known sooner without the handshake's patience.
+        let connect = async {
+            let addresses = node::names::resolve(address).await.ok()?;
+            TcpStream::connect(&addresses[..]).await.ok().map(|_| addresses)
+        };
+        match tokio::time::timeout(CONNECT_TIMEOUT, Box::pin(connect)).await {
+            Ok(Some(addresses)) => Box::pin(self.backend.node.connections.probe(node, &addresses)).await,
+            _ => false,
+        }
+    }
 }

@@ -144,6 +144,18 @@ impl OwnBoard {
             }
         }
 
+        // Only a manager knows the records of backups.
+        let view = self
+            .node
+            .manager
+            .borrow()
+            .as_ref()
+            .map(|manager| manager.store().view());
+        let (unsaved, on_card): (Vec<_>, Vec<_>) = on_card.into_iter().partition(|name| {
+            let volume = view.as_ref().and_then(|view| view.local_volume(name));
+            volume.is_some_and(|volume| volume.last_backup.is_none() && volume.second_backup.is_none())
+        });
+
         let tasks = self
             .node
             .tasks
@@ -161,14 +173,16 @@ impl OwnBoard {
 
         let all_of = |names: &[String]| Notice::join(names.iter().map(|name| Notice::volume(name)), ", ");
         let erased = [
+            (!unsaved.is_empty())
+                .then(|| notice!["the files of ", all_of(&unsaved), ", which have no backup"]),
             (!on_card.is_empty()).then(|| {
                 notice![
                     "the files of ",
                     all_of(&on_card),
-                    ": only backups have them elsewhere"
+                    ": what no backup has is lost (see bramble backup ls)"
                 ]
             }),
-            (anonymous > 0).then(|| format!("{anonymous} anonymous volumes").into()),
+            (anonymous > 0).then(|| format!("its anonymous volumes ({anonymous})").into()),
             (!replicated.is_empty()).then(|| notice!["this board's copies of ", all_of(&replicated)]),
             (!containers.is_empty()).then(|| notice!["the containers ", Notice::join(containers, ", ")]),
             (!images.is_empty()).then(|| format!("the built or loaded images {}", images.join(", ")).into()),
@@ -191,11 +205,18 @@ impl OwnBoard {
         }
     }
 
-    /// The only manager has the store that the other boards depend on.
+    /// The other boards may depend on this manager.
     fn reset_refusal(&self) -> Option<String> {
         let view = self.node.manager.borrow().as_ref()?.store().view();
         let (me, name) = (self.node.id(), &self.node.config.hostname);
         let others = || view.nodes().filter(|node| node.id.as_str() != me);
+
+        let own = view.nodes().find(|node| node.id.as_str() == me);
+        if let Some(missing) = own.and_then(|own| own.missing_for_quorum(others().map(|other| &**other))) {
+            return Some(format!(
+                "without {name}, the managers would have no quorum, as {missing} does not answer: switch it on, or replace it first"
+            ));
+        }
 
         let is_only_manager = !others().any(|node| node.membership.role == NodeRole::Manager);
         (is_only_manager && others().next().is_some()).then(|| {

@@ -53,6 +53,8 @@ pub enum ConsequenceKind {
     ForeignAccess,
     /// Backups no longer save some data, or begin to save a folder of a board.
     BackupScope,
+    /// A service is bound to a board that is not in the cluster.
+    AbsentBoard,
     /// A kind of a later release.
     #[default]
     #[serde(other)]

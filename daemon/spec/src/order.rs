@@ -1,8 +1,14 @@
 //! The order in which services start and stop, by their label `bramble.depends_on`. The leader and the boards both follow it.
+//!
+//! Containers of `docker compose` have Compose's own label. Only their boards follow that: Compose orders the starts that a user asks for.
 
 use crate::LabelOptions;
-use model::{Labels, STACK_LABEL, ServiceSpec, Task};
+use model::{Labels, PROJECT_LABEL, STACK_LABEL, ServiceSpec, Task};
 use std::collections::BTreeSet;
+
+const COMPOSE_SERVICE: &str = "com.docker.compose.service";
+/// `db:service_healthy:false,cache:service_started:false`
+const COMPOSE_DEPENDS_ON: &str = "com.docker.compose.depends_on";
 
 /// A service, as far as the order depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,6 +17,8 @@ pub struct Ordered<'a> {
     pub name: &'a str,
     /// Its labels.
     pub labels: &'a Labels,
+    /// The labels of a container that `docker compose` has made.
+    compose: Option<&'a Labels>,
 }
 
 impl<'a> Ordered<'a> {
@@ -19,20 +27,32 @@ impl<'a> Ordered<'a> {
         Self {
             name: &spec.name,
             labels: &spec.labels,
+            compose: None,
         }
     }
 
     /// The service of a task, as it was when the task was made.
     pub fn of_task(task: &'a Task) -> Self {
+        let container = task.spec.container_spec.as_ref().filter(|_| task.is_standalone());
+        let labels = container.and_then(|container| container.labels.as_ref());
         Self {
             name: &task.origin.service_name,
             labels: &task.origin.service_labels,
+            compose: labels.filter(|labels| labels.contains_key(PROJECT_LABEL)),
         }
     }
 
     /// The names of its direct dependencies, as they are written.
     pub fn dependencies(self) -> Vec<String> {
-        LabelOptions::checked(self.labels).depends_on
+        let Some(written) = self.compose_label(COMPOSE_DEPENDS_ON) else {
+            return LabelOptions::checked(self.labels).depends_on;
+        };
+        let names = written.split(',').filter_map(|entry| entry.split(':').next());
+        names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
+    }
+
+    fn compose_label(self, name: &str) -> Option<&'a str> {
+        self.compose?.get(name).map(String::as_str)
     }
 
     /// The name that a dependency has if it is in this service's stack.
@@ -40,8 +60,15 @@ impl<'a> Ordered<'a> {
         Some(format!("{}_{dependency}", self.labels.get(STACK_LABEL)?))
     }
 
-    /// Finds a dependency among services: first within this service's stack, then by its exact name.
+    /// Finds a dependency among services: first within this service's stack, then by its exact name. Compose's are only in their project.
     pub fn find<'b>(self, dependency: &str, all: impl Iterator<Item = Ordered<'b>> + Clone) -> Option<usize> {
+        if let Some(project) = self.compose_label(PROJECT_LABEL) {
+            return all.into_iter().position(|other| {
+                other.compose_label(PROJECT_LABEL) == Some(project)
+                    && other.compose_label(COMPOSE_SERVICE) == Some(dependency)
+            });
+        }
+
         let (stack, full) = (self.labels.get(STACK_LABEL), self.in_stack(dependency));
         let is_in_stack = |other: Ordered<'_>| {
             let is_named = other.name == dependency || Some(other.name) == full.as_deref();

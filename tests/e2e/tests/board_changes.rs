@@ -126,6 +126,25 @@ fn the_command_renames_restarts_retires_and_resets_boards() -> Result<()> {
         let refusal = board(first, "retire cellar --yes");
         ensure!(refusal.fails()?.contains("nothing was changed"));
         docker(first, "rm idle")?;
+
+        docker(
+            first,
+            "run -d --init --name diary -e constraint:node==cellar busybox sleep 9999",
+        )?;
+        first
+            .docker(&["exec", "diary", "sh", "-c", "echo dear >/diary"])
+            .ok()?;
+        lab.wait_for("the container's file to be named", TIMEOUT, || {
+            let plan = board(first, "retire cellar --dry-run");
+            Ok((plan.stdout + &plan.stderr)
+                .contains("diary has files outside")
+                .then_some(()))
+        })?;
+        board(first, "retire cellar --yes").fails()?;
+        let plan = board(first, "retire cellar --leave-files --dry-run").ok()?;
+        ensure!(plan.contains("diary"), "{plan}");
+        docker(first, "rm --force diary")?;
+
         lab.wait_for("a plan", TIMEOUT, || {
             board(first, "replace cellar board-4 --dry-run").ok().map(Some)
         })?;
@@ -144,6 +163,18 @@ fn the_command_renames_restarts_retires_and_resets_boards() -> Result<()> {
         ensure!(note(lab, first, 8081, "/notes")?.contains("first"));
         note(lab, fourth, 8082, "/")?;
         docker(first, "create --name copy mine:1")?;
+        docker(
+            first,
+            "service create -d --name pinned --constraint node.hostname==board-4 whoami",
+        )?;
+        let stale = "--constraint-rm node.hostname==board-4 --constraint-add node.hostname==cellar";
+        let update = format!("service update -d {stale} pinned");
+        let warning = first.docker(&Vec::from_iter(update.split(' '))).stderr;
+        ensure!(
+            warning.contains("cellar, which is not in the cluster"),
+            "{warning}"
+        );
+        docker(first, "service rm pinned")?;
         note(lab, first, 8081, "/notes/second")?;
         bramble(first, &["backup"]).ok()?;
         repository.check().map(drop)

@@ -4,7 +4,7 @@ use crate::data_disks::{command, condition};
 use anyhow::{Result, ensure};
 use bramble_e2e::appliance::{Appliance, appliances, bundle};
 use bramble_e2e::web::Web;
-use bramble_e2e::{TIMEOUT, contains, docker, page, settled};
+use bramble_e2e::{TIMEOUT, contains, docker, page, settled, until};
 use lab::Lab;
 use std::fs;
 use std::net::Ipv4Addr;
@@ -120,6 +120,11 @@ fn lost_quorum(lab: &Lab) -> Result<()> {
 
     lab.board(2).power_off()?;
     lab.board(3).power_off()?;
+
+    // The owner has written a new card already, and it gets the dead manager's address.
+    fs::remove_dir_all(lab.board(3).state_dir())?;
+    lab.board(3).start()?;
+    until(lab, lab.board(3), "version", |_| true)?;
     lab.wait_for("the diagnosis", TIMEOUT, || {
         let status = command(board, "status").stdout;
         contains(&status, DIAGNOSIS)?;
@@ -130,6 +135,7 @@ fn lost_quorum(lab: &Lab) -> Result<()> {
         page::password(board, &[])? == password,
         "the password has changed"
     );
+    contains(&command(board, "board").fails()?, DIAGNOSIS)?;
     contains(&command(board, "app ls").ok()?, "on board-1")?;
     contains(&command(board, "app logs web").ok()?, "serving on port 80")?;
     contains(
@@ -152,6 +158,11 @@ fn lost_quorum(lab: &Lab) -> Result<()> {
 
     lab.wait_for("a change of the cluster", TIMEOUT, || {
         docker(board, "service rm web").map(Some)
-    })
-    .map(drop)
+    })?;
+
+    // The takeover's advice works at once, although the new leader still waits for the dead boards.
+    command(board, "board replace board-2 --leave-files --yes").ok()?;
+    command(board, "board replace board-3 --leave-files --yes").ok()?;
+    ensure!(!docker(board, "node ls")?.contains("Down"));
+    Ok(())
 }

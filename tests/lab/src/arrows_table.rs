@@ -54,8 +54,11 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("sha2", &[]),
     ("volumes", &["atomicfile", "exec", "fsutil", "model", "resolver"]),
     // engine
-    ("containerd", &["atomicfile", "exec", "model"]),
-    ("images", &["containerd", "exec", "fsutil", "model", "registry"]),
+    ("containerd", &["atomicfile", "exec", "fsutil", "model"]),
+    (
+        "images",
+        &["atomicfile", "containerd", "exec", "fsutil", "model", "registry"],
+    ),
     ("registry", &["exec", "fsutil", "model", "outgoing", "resolver"]),
     (
         "runtime",
@@ -71,7 +74,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     // cluster
-    ("agent", &["atomicfile", "exec", "model", "rpc"]),
+    ("agent", &["atomicfile", "exec", "model", "rpc", "spec"]),
     (
         "controlapi",
         &["management", "model", "pki", "plan", "spec", "state"],

@@ -120,6 +120,8 @@ fn awaited(worker: &WorkerState, task: &Task, map: Option<&NetworkMap>) -> Await
                 false => Awaited::Dependency,
             }
         }
+        // The network map knows containers only by their own names.
+        None if task.is_standalone() => Awaited::Nothing,
         None => {
             let names = [service.in_stack(name), Some(name.clone())];
             let mut known = names.iter().flatten().filter_map(|name| serves(map?, name));

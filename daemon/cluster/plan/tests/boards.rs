@@ -30,7 +30,10 @@ fn a_retirement_takes_a_stopped_app_its_pin_and_the_boards_labels_along() {
     home.pass(15);
 
     let refusal = home.start(&retire(2)).unwrap_err();
-    assert!(refusal.contains("no board can take radio"), "{refusal}");
+    assert!(
+        refusal.contains("radio: none meets node.labels.zigbee==yes"),
+        "{refusal}"
+    );
     assert!(
         VOLUMES
             .iter()
@@ -117,6 +120,11 @@ fn a_retirement_that_would_cost_the_quorum_is_refused() {
     home.pass(1);
 
     let refusal = home.start(&retire(2)).unwrap_err();
+    assert!(
+        refusal.contains("no quorum, as board-3 does not answer"),
+        "{refusal}"
+    );
+    let refusal = home.start(&BoardAction::SwitchOff.on(&node_id(2))).unwrap_err();
     assert!(
         refusal.contains("no quorum, as board-3 does not answer"),
         "{refusal}"

@@ -122,7 +122,7 @@ fn a_worker_that_is_not_trusted_attracts_no_service_by_naming_its_disk() {
     assert_eq!(runs_on(&mut simulated), None);
 }
 
-fn set_backups(simulated: &mut SimulatedCluster, location: &str) {
+pub(crate) fn set_backups(simulated: &mut SimulatedCluster, location: &str) {
     let labels = [(REPOSITORY.label.to_owned(), location.to_owned())].into();
     let spec = secret(BackupPlace::First, labels, "key", &serde_json::Value::Null);
     let changes = controlapi::backup_places::set(&simulated.view, "s", spec, simulated.now).unwrap();

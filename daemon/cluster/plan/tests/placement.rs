@@ -264,6 +264,7 @@ fn an_app_that_has_lost_its_board_is_offered_the_roomiest() {
     cluster.create("shop_db", &["mount=rows"]);
     cluster.measure(&[("shop_db", 700)]);
     assert_eq!(cluster.status("shop").continue_on, None);
+    crate::data_disks::set_backups(&mut cluster.simulated, "rest:http://nas/");
     let mut rows = model::LocalVolume::clone(cluster.simulated.view.local_volume("rows").unwrap());
     rows.last_backup = Some(model::VolumeBackup::default());
     cluster.simulated.commit(state::Transaction::new().update(rows));
@@ -271,13 +272,8 @@ fn an_app_that_has_lost_its_board_is_offered_the_roomiest() {
     cluster.simulated.pass(20 * SECOND);
     assert_eq!(cluster.status("shop").continue_on.as_deref(), Some("board-3"));
     let waiting = cluster.simulated.tasks(&"shop_db".into()).pop().unwrap();
-    assert!(
-        waiting
-            .status
-            .err
-            .unwrap()
-            .contains("bramble app continue shop board-3")
-    );
+    let reason = waiting.status.err.unwrap();
+    assert!(reason.contains("bramble app continue shop board-3"), "{reason}");
 }
 
 #[test]

@@ -98,6 +98,8 @@ impl Service {
             if !is_idle() {
                 return Err(std::io::Error::other("a container has just started"));
             }
+            // First, so that no failure puts the files of an earlier repair back.
+            root::delete_aside(root)?;
             root::set_aside(root).inspect_err(|_| drop(root::put_back(root)))
         };
         self.while_stopped(set_aside).await?;

@@ -118,6 +118,19 @@ impl Node {
         self.spec.role == NodeRole::Manager || self.membership.raft_id.is_some()
     }
 
+    /// The names of the managers that are down, if the cluster's other managers would be no quorum without this one.
+    pub fn missing_for_quorum<'a>(&self, all: impl Iterator<Item = &'a Self>) -> Option<String> {
+        let is_manager = |node: &Self| node.membership.role == NodeRole::Manager;
+        let others = all.filter(|other| other.id != self.id && is_manager(other));
+        let (down, up): (Vec<_>, Vec<_>) = others.partition(|other| other.status.state == NodeState::Down);
+
+        let names: Vec<&str> = down
+            .iter()
+            .map(|node| node.description.hostname.as_str())
+            .collect();
+        (is_manager(self) && !down.is_empty() && up.len() <= down.len() + 1).then(|| names.join(" and "))
+    }
+
     /// True if it joined by the join key, and not with a token.
     pub fn joined_by_key(&self) -> bool {
         // Nodes of older releases don't say it, but a token had a person choose their role.

@@ -3,11 +3,16 @@
 use super::{is_asked, named};
 use crate::operation::carry_out_until;
 use crate::question::confirm;
+use crate::terminal::show_progress;
 use anyhow::{bail, ensure};
 use clap::Args;
 use client::ApiClient;
 use management::{DeparturePlan, Operation, Phase, api};
 use model::{Node, NodeState, Notice};
+use std::time::Duration;
+
+/// A second apart. A leader waits about 40 seconds for its boards.
+const CONNECT_POLLS: usize = 90;
 
 pub(super) const RETIRE_EXAMPLES: &str = "\
 Examples:
@@ -69,7 +74,7 @@ struct Options {
 }
 
 pub(super) async fn retire(api_client: &ApiClient, Retire { board, options }: Retire) -> anyhow::Result<()> {
-    let nodes: Vec<Node> = api_client.get("/nodes").await?;
+    let nodes = known_nodes(api_client).await?;
     let node = named(&nodes, &board)?;
     let plan = plan(api_client, node, None, &options).await?;
     ensure!(
@@ -86,7 +91,7 @@ pub(super) async fn replace(api_client: &ApiClient, asked: Replace) -> anyhow::R
         successor,
         options,
     } = asked;
-    let nodes: Vec<Node> = api_client.get("/nodes").await?;
+    let nodes = known_nodes(api_client).await?;
     // A board with a new card has two nodes of its name.
     let is_dead = |node: &&Node| node.status.state == NodeState::Down && node.description.hostname == board;
     let dead = nodes
@@ -103,6 +108,24 @@ pub(super) async fn replace(api_client: &ApiClient, asked: Replace) -> anyhow::R
          (bramble board retire {board})"
     );
     Box::pin(agree(api_client, node, &plan, &options)).await
+}
+
+/// The nodes, once the leader knows which are down. After a takeover or an election, it first gives them time to connect.
+async fn known_nodes(api_client: &ApiClient) -> anyhow::Result<Vec<Node>> {
+    for _ in 0..CONNECT_POLLS {
+        let nodes = super::nodes(api_client).await?;
+        let Some(unknown) = nodes.iter().find(|node| node.status.state == NodeState::Unknown) else {
+            show_progress("");
+            return Ok(nodes);
+        };
+        show_progress(&format!(
+            "waiting to see whether {} answers",
+            unknown.description.hostname
+        ));
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    show_progress("");
+    super::nodes(api_client).await
 }
 
 async fn plan(

@@ -25,7 +25,7 @@ struct Listed {
 }
 
 pub(super) async fn run(api_client: &ApiClient, output: Output) -> anyhow::Result<()> {
-    let mut nodes: Vec<Node> = api_client.get("/nodes").await?;
+    let mut nodes = super::nodes(api_client).await?;
     nodes.sort_by_key(|node| (node.description.hostname.clone(), node.meta.created_at));
     let volumes = api_client.call(api::local_volumes()).await?;
     let conditions = api_client.call(api::conditions()).await?;

@@ -4,6 +4,7 @@ mod departure;
 mod list;
 mod reset;
 
+use crate::no_quorum;
 use crate::operation::carry_out_until;
 use crate::options::{Noun, Output};
 use crate::question::confirm;
@@ -38,7 +39,7 @@ pub enum Command {
     /// Restart a board, after its services have moved or stopped.
     #[command(after_help = "Example:\n  bramble board restart home-2")]
     Restart(Power),
-    /// Switch a board off, after its services have moved or stopped. Its volumes stay on it.
+    /// Switch a board off, after its services have moved or stopped.
     #[command(visible_alias = "switch-off")]
     #[command(after_help = "Example:\n  bramble board off home-2")]
     Off(Power),
@@ -145,9 +146,20 @@ pub(crate) async fn run(noun: Noun<Command>) -> anyhow::Result<()> {
     }
 }
 
+/// Without a quorum, the error names the missing boards.
+async fn nodes(api_client: &ApiClient) -> anyhow::Result<Vec<Node>> {
+    let error = match api_client.get("/nodes").await {
+        Ok(nodes) => return Ok(nodes),
+        Err(error) => error,
+    };
+    match no_quorum::explain(api_client, &error).await {
+        Some(known) => Err(anyhow::anyhow!(no_quorum::advice(&known).join("\n"))),
+        None => Err(error.into()),
+    }
+}
+
 async fn find(api_client: &ApiClient, board: &str) -> anyhow::Result<Node> {
-    let nodes: Vec<Node> = api_client.get("/nodes").await?;
-    named(&nodes, board).cloned()
+    named(&nodes(api_client).await?, board).cloned()
 }
 
 /// Of two nodes with one name, the node that answers.
@@ -199,8 +211,16 @@ async fn switch(api_client: &ApiClient, power: &Power, action: BoardAction) -> a
         return Ok(());
     }
 
+    let nodes = nodes(api_client).await?;
+    let own = nodes.iter().find(|node| node.id.as_str() == id);
+    let missing = own.and_then(|own| own.missing_for_quorum(nodes.iter()));
+    if let Some(missing) = missing.filter(|_| restarts && !power.yes) {
+        confirm(&format!(
+            "{missing} does not answer, so the cluster has no quorum until {board} is back. Restart it?"
+        ))?;
+    }
+
     // Without the only manager, no board can report the end.
-    let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let has_other_manager = nodes
         .iter()
         .any(|node| node.id.as_str() != id && node.has_manager_rights());

@@ -87,7 +87,7 @@ impl<'a> Lost<'a> {
         if let Some(successor) = self.successor() {
             return html! {
                 p.gentle { "If the old " (subject.name) " is only switched off, switch it on instead." }
-                @if view.is_admin() { (departure::for_new_card(view, &subject.id, &subject.name, successor)) }
+                @if view.is_admin() { div.succession { (departure::for_new_card(view, &subject.id, &subject.name, successor)) } }
             };
         }
 

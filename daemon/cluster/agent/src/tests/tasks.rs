@@ -515,16 +515,39 @@ async fn tasks_end_with_their_board_and_begin_again_with_it() {
     assert_eq!(worker.statuses()[0].1.state, TaskState::Running);
 }
 
-/// The order is neither that of the tasks' IDs nor its reverse.
 #[tokio::test]
 async fn a_board_stops_and_starts_its_tasks_by_their_dependencies() {
+    follows_dependencies(|task, dependency| {
+        if !dependency.is_empty() {
+            task.origin.service_labels = [("bramble.depends_on".to_owned(), dependency.to_owned())].into();
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_board_stops_and_starts_the_containers_of_compose_by_their_dependencies() {
+    follows_dependencies(|task, dependency| {
+        let service = std::mem::replace(&mut task.origin.service_name, format!("shop-{}-1", task.id));
+        let labels = [
+            ("project", "shop".to_owned()),
+            ("service", service),
+            ("depends_on", format!("{dependency}:service_started:false")),
+        ];
+        let labels = labels.map(|(name, value)| (format!("com.docker.compose.{name}"), value));
+        task.origin.standalone = Some(model::Standalone::default());
+        task.spec.container_spec.get_or_insert_default().labels = Some(labels.into());
+    })
+    .await;
+}
+
+/// The order is neither that of the tasks' IDs nor its reverse.
+async fn follows_dependencies(depend: impl Fn(&mut Task, &str)) {
     let (dir, fake, worker) = open_new().await;
     for (name, dependency) in [("b", "a"), ("a", "c"), ("c", "")] {
         let mut task = task(name, TaskState::Running);
         (task.service_id, task.origin.service_name) = (name.into(), name.to_owned());
-        if !dependency.is_empty() {
-            task.origin.service_labels = [("bramble.depends_on".to_owned(), dependency.to_owned())].into();
-        }
+        depend(&mut task, dependency);
         assign(&worker, task, false).await;
         comes_to(&worker, name, TaskState::Running).await;
     }

@@ -412,6 +412,12 @@ fn a_service_that_waits_for_a_lost_board_names_both_ways_on() {
     });
     cluster.goes_down("n2", 5);
     let found = cluster.one(WaitsForData, 20);
+    assert!(!found.text().contains("bramble restore"), "no backup: {found:?}");
+
+    let mut rows = model::LocalVolume::clone(cluster.view.local_volume("rows").unwrap());
+    rows.last_backup = Some(model::VolumeBackup::default());
+    cluster.change(|all| _ = all.update(rows));
+    let found = cluster.one(WaitsForData, 20);
     assert_eq!(
         (found.severity, found.subject.id.as_str()),
         (Severity::Critical, "s1")

@@ -13,7 +13,7 @@ const MARKER: &str = "reset";
 const KEYS: [&str; 4] = ["set-aside", "joining", "alerts.json", "join-key.json"];
 
 /// What a reset erases beside the membership. The card's repairs, its data disks and the join key stay.
-const CONTENTS: [&str; 13] = [
+const CONTENTS: [&str; 14] = [
     "set-aside",
     "joining",
     "alerts.json",
@@ -22,6 +22,7 @@ const CONTENTS: [&str; 13] = [
     "board.json",
     "containers",
     "disk-id.json",
+    "expected-marks.json",
     "history",
     "replicated",
     "transfers",

@@ -84,15 +84,21 @@ pub(crate) fn prepared_tasks<'d>(
 
 /// The anonymous volumes that may be a task's: those that its board made while the task started.
 pub(crate) fn candidates<'d>(draft: &'d Draft<'_>, task: &Task) -> impl Iterator<Item = &'d InventoryEntry> {
+    named_candidates(draft, task).map(|(_, volume)| volume)
+}
+
+/// The same, with their names.
+pub(crate) fn named_candidates<'d>(
+    draft: &'d Draft<'_>,
+    task: &Task,
+) -> impl Iterator<Item = (&'d String, &'d InventoryEntry)> {
     let (made, started) = (task.made_at(), task.status.timestamp);
     let inventory = task
         .node_id
         .as_ref()
         .and_then(|node| draft.reports.inventories.get(node));
-    let volumes = inventory
-        .into_iter()
-        .flat_map(|inventory| inventory.volumes.values());
-    volumes.filter(move |volume| {
+    let volumes = inventory.into_iter().flat_map(|inventory| &inventory.volumes);
+    volumes.filter(move |(_, volume)| {
         let is_of_start = |at| made.duration_since(at) < SKEW && started.duration_until(at) < SKEW;
         volume.is_anonymous && volume.created_at.is_none_or(is_of_start)
     })

@@ -11,6 +11,7 @@ use model::{
 use rand::Rng;
 use state::View;
 use std::fmt;
+use std::sync::Arc;
 
 /// A task that waits for a volume or folder.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,6 +92,14 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
     if node.is_some_and(|node| node.spec.labels.contains_key(UPDATING)) {
         return (title.and(format!(" is on {board}, which is being updated")), None);
     }
+    let has_new_card =
+        |old: &Arc<Node>| old.status.state == NodeState::Down && draft.nodes().any(|new| new.succeeds(old));
+    if node.is_some_and(has_new_card) {
+        let advice =
+            format!("If {board} has a new card: bramble board replace {board}. Otherwise switch it on");
+        return (title.and(format!(" is on {board}, which is down")), Some(advice));
+    }
+
     let mismatch = anchor.mismatch.filter(|_| node.is_some());
     let (message, first) = match (node, anchor.contents, &anchor.missing_disk, mismatch) {
         (.., Some(mismatch)) => (

@@ -6,11 +6,12 @@
 //! secrets    a new password on old data                      backup_scope: data that leaves the backups
 //! exposure   more people, or less proof
 //! access     more of the board, or of the cluster's secrets   board_access: what a spec asks for; mark: what boards enforce
-//! other_apps what a stranger's file takes from outside its app
+//! other_apps what a stranger's file takes from outside its app   absent_board: a board that is gone
 //! closed     what an update must not reopen when it goes back
 //! ```
 //! `controlapi` applies it to the transactions of requests, and the planner to updates of images.
 
+mod absent_board;
 mod access;
 mod backup_scope;
 mod board_access;
@@ -181,6 +182,7 @@ impl<'a> Proposal<'a> {
             access::add(self, one, &mut review);
             review.consequences.extend(other_apps::consequences(self, one));
             review.consequences.extend(backup_scope::consequences(self, one));
+            review.consequences.extend(absent_board::consequence(self, one));
         }
         review
     }

@@ -63,14 +63,14 @@ impl Meter {
 /// Finds the writable layers that [`measure`] examines.
 pub(crate) async fn find_layers(engine: &Engine, tasks: &[Task]) {
     let known = &engine.usage.layers;
-    let is_movable = |task: &&Task| task.status.state == TaskState::Running && !task.is_standalone();
+    let runs = |task: &&Task| task.status.state == TaskState::Running;
     known
         .lock()
-        .retain(|id, _| tasks.iter().filter(is_movable).any(|task| task.id == *id));
+        .retain(|id, _| tasks.iter().filter(runs).any(|task| task.id == *id));
 
     let end = Instant::now() + LAYERS_TIMEOUT;
     for task in tasks {
-        if !is_movable(&task) || known.lock().contains_key(&task.id) {
+        if !runs(&task) || known.lock().contains_key(&task.id) {
             continue;
         }
 
@@ -138,7 +138,7 @@ fn measure_task(engine: &Engine, task: &Task, trend: &mut TaskTrend, now: Instan
 
 /// A layer that can't be read may have files.
 fn may_have_saved_files(engine: &Engine, task: &Task) -> bool {
-    if task.is_standalone() || task.status.state != TaskState::Running {
+    if task.status.state != TaskState::Running {
         return false;
     }
 

@@ -72,8 +72,8 @@ pub(crate) async fn departure(
 
     let choices = management::Departure {
         successor: successor.map(|node| node.id),
-        same_folders: query.flag("same_folders"),
-        leaves_files: query.flag("leaves_files"),
+        same_folders: query.flag("same-folders"),
+        leaves_files: query.flag("leaves-files"),
         given_up: Vec::new(),
     };
     let plan = view.departure(&node.id, choices);

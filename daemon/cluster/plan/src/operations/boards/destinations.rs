@@ -83,10 +83,27 @@ impl<'d, 'a> Destinations<'d, 'a> {
                 Err(_) => {}
             }
         }
-        match reasons.is_empty() {
-            true => Err("no other board accepts tasks".to_owned()),
-            false => Err(reasons.join(", and ")),
+        match (self.unmet_label(cargo), reasons.is_empty()) {
+            (_, true) => Err("no other board accepts tasks".to_owned()),
+            (None, false) => Err(reasons.join(", and ")),
+            (Some(constraint), false) => Err(format!(
+                "none meets {constraint}. Name the board that gets the labels: bramble board replace {} BOARD",
+                self.old.description.hostname
+            )),
         }
+    }
+
+    /// A constraint on a label that only the old board meets.
+    fn unmet_label<'c>(&self, cargo: &Cargo<'c>) -> Option<&'c String> {
+        let placements = cargo.tasks.iter().flat_map(|task| &task.spec.placement);
+        let mut constraints = placements.flat_map(|placement| placement.constraints.iter().flatten());
+        let is_only_met_here = |constraint: spec::Constraint| {
+            let meets = |node: &Arc<Node>| constraint.holds(node) == (node.id == self.old.id);
+            !constraint.is_soft() && self.draft.nodes().all(meets)
+        };
+        constraints.find(|text| {
+            text.starts_with("node.labels.") && spec::Constraint::parse(text).is_ok_and(is_only_met_here)
+        })
     }
 
     fn demand(&self, cargo: &Cargo<'_>) -> Demand {

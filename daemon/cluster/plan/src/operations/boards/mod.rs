@@ -42,7 +42,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &BoardChange) -> Result<Notice, Str
 
     let title = match &spec.action {
         BoardAction::Restart => power::check(draft, node).map(|()| format!("restart {name}")),
-        BoardAction::SwitchOff => power::check(draft, node).map(|()| format!("switch {name} off")),
+        BoardAction::SwitchOff => power::check_off(draft, node).map(|()| format!("switch {name} off")),
         BoardAction::Rename(new) => {
             rename::check(draft, node, new).map(|()| format!("rename {name} to {new}"))
         }

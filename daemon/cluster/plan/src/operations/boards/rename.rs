@@ -46,7 +46,7 @@ pub(super) fn check(draft: &Draft<'_>, node: &Node, name: &str) -> Result<(), St
     if let Some((owner, service)) = owner.zip(draft.services().into_iter().find(|service| is_pinned(service)))
     {
         return Err(format!(
-            "{} was called {name}, and a constraint of service {} still calls it so: change that constraint first",
+            "{} was called {name}, and a constraint of {} still calls it so: change that constraint first, or choose another name",
             owner.description.hostname, service.spec.name
         ));
     }

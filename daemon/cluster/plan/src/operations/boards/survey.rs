@@ -1,15 +1,17 @@
 //! What the departure of a board would take. The owner's plan, the check of a request and the operation itself use the same survey.
 
+use super::destinations::is_pinned;
 use super::{assume_labels, replacement, retirement};
 use crate::apps::data::is_gone;
 use crate::draft::{Draft, takes_tasks};
 use crate::operations::{check_managers, claims};
 use crate::{Reports, quorum};
 use management::{BoardAction, Departure, DeparturePlan, OperationSpec};
-use model::{Node, NodeId, NodeRole, NodeState, Notice, ServiceId, Timestamp};
+use model::{Node, NodeId, NodeRole, NodeState, Notice, Service, ServiceId, Timestamp};
 use rand::Rng;
 use state::{Format, View};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The work that is left, and what stands in its way. The notices are those of [`DeparturePlan`].
 #[derive(Default)]
@@ -112,6 +114,25 @@ fn quorum_obstacle(draft: &Draft<'_>, node: &Node) -> Option<String> {
     })
 }
 
+/// The steps by which constraints keep working.
+fn hand_overs(draft: &Draft<'_>, old: &Node, successor: Option<&NodeId>) -> Vec<String> {
+    let (name, new) = (&old.description.hostname, successor.map(|id| draft.node_name(id)));
+    let labels = old.spec.labels.keys().filter(|key| *key != model::UPDATING);
+    let labels: Vec<&str> = labels.map(String::as_str).collect();
+    let is_named = |service: &Arc<Service>| service.standalone.is_none() && is_pinned(service, old);
+
+    let mut steps = Vec::new();
+    if let Some(new) = new.as_ref().filter(|_| !labels.is_empty()) {
+        steps.push(format!("{new} gets the labels {}.", labels.join(", ")));
+    }
+    if new.as_ref() != Some(name) && draft.services().iter().any(is_named) {
+        steps.push(format!(
+            "Constraints that name {name} follow. Change them in your own files too."
+        ));
+    }
+    steps
+}
+
 /// Plans the retirement of a board, or its replacement if it is down; none if there is no such node.
 pub fn plan_departure(
     view: &View,
@@ -154,7 +175,10 @@ pub fn plan_departure(
     survey
         .obstacles
         .extend(check_managers(&draft, Format::Facts).err().map(Notice::from));
-    if draft.nodes().len() == 3 {
+    let hand_overs = hand_overs(&draft, &node, successor.as_ref());
+    survey.steps.extend(hand_overs.into_iter().map(Notice::from));
+    let stays_up = |other: &Arc<Node>| other.id == *id || !is_gone(&draft, &other.id);
+    if draft.nodes().len() == 3 && draft.nodes().all(stays_up) {
         let warning = "Two boards remain, with one manager: if that board fails, the other has to take over.";
         survey.steps.push(warning.into());
     }

@@ -292,11 +292,24 @@ impl Surveyor<'_, '_> {
 
     fn give_up(&mut self, volume: &LocalVolume) {
         self.survey.given_up.push(volume.name.clone());
-        self.survey.losses.push(notice![
-            "all files of ",
-            Notice::data(&volume.name),
-            ", which has no backup"
-        ]);
+
+        // Backups save twins too, but the store records only those of the primary copy.
+        let is_twin = volume.primary().is_none_or(|copy| copy.node != self.node.id);
+        let (name, is_saved) = (
+            &volume.name,
+            volume.last_backup.is_some() || volume.second_backup.is_some(),
+        );
+        let end = match (is_saved, is_twin) {
+            (false, _) => ", of which the cluster knows no backup".to_owned(),
+            (true, false) => ", whose backups are out of reach".to_owned(),
+            (true, true) => format!(
+                " that were on this board. To get them back, find this board's backup (bramble backup ls), and run bramble \
+                 restore --volume {name} --snapshot ID --board BOARD --replace"
+            ),
+        };
+        self.survey
+            .losses
+            .push(notice!["all files of ", Notice::data(name), end]);
     }
 }
 

@@ -251,6 +251,40 @@ impl Surveyor<'_, '_> {
         }
     }
 
+    /// Notes the files that a member has in its containers and in anonymous volumes.
+    fn own_files(&mut self, name: &Notice, tasks: &[Task]) {
+        let placed = || tasks.iter().filter(|task| task.node_id.is_some());
+        let usage = |task| self.draft.reports.usage.task(task);
+        let has_saved = placed().any(|task| usage(task).is_some_and(|usage| usage.has_saved_files));
+        // A board does not look into stopped containers.
+        let is_unknown =
+            placed().any(|task| usage(task).is_none_or(|usage| usage.state == RunState::Stopped));
+
+        if !placed().any(Task::is_standalone) {
+            // Each update of a service drops these files too.
+            let loss = notice![
+                "the files that ",
+                name.clone(),
+                " has written outside its volumes"
+            ];
+            self.survey.losses.extend(has_saved.then_some(loss));
+        } else if is_unknown {
+            let why = " does not run, or has just started, so it may have files outside its volumes (see docker diff)";
+            self.survey.leave_behind(self.choices, name.clone().and(why));
+        } else if has_saved {
+            let why = " has files outside its volumes (see docker diff; docker cp saves them)";
+            self.survey.leave_behind(self.choices, name.clone().and(why));
+        }
+
+        let anonymous = placed().flat_map(|task| anonymous::named_candidates(self.draft, task));
+        let with_files = anonymous.filter(|(_, volume)| volume.contents == Contents::Files);
+        for volume in with_files.map(|(volume, _)| volume).collect::<BTreeSet<_>>() {
+            let start = format!("the anonymous volume {volume} has files, and may belong to ");
+            let what = notice![start, name.clone(), " (if not: docker volume rm)"];
+            self.survey.leave_behind(self.choices, what);
+        }
+    }
+
     fn service(&mut self, service: &Service) {
         let (draft, node) = (self.draft, self.node);
         let tasks = followers::newest(&tasks_to_move(draft, service, node));
@@ -260,12 +294,7 @@ impl Surveyor<'_, '_> {
             return;
         }
 
-        if tasks.iter().any(|task| may_have_own_files(draft, task)) {
-            let what = name
-                .clone()
-                .and(" may have files outside its named volumes, which can't move");
-            self.survey.leave_behind(self.choices, what);
-        }
+        self.own_files(&name, &tasks);
         let folder = tasks.iter().find_map(|task| needed_folder(draft, task, node));
         if let Some(folder) = folder.as_ref().filter(|_| !self.choices.same_folders) {
             self.survey.folders.push(notice![
@@ -323,17 +352,4 @@ fn lacks_options(task: &Task, volume: &str) -> bool {
             .and_then(|options| options.driver_config.as_ref());
         mount.source.as_deref() == Some(volume) && driver.is_none()
     })
-}
-
-/// True if the task has saved files in its container or in an anonymous volume. A board does not look into stopped containers.
-fn may_have_own_files(draft: &Draft<'_>, task: &Task) -> bool {
-    if task.node_id.is_none() {
-        return false;
-    }
-
-    let usage = draft.reports.usage.task(task);
-    let is_unknown = task.is_standalone() && usage.is_none_or(|usage| usage.state == RunState::Stopped);
-    is_unknown
-        || usage.is_some_and(|usage| usage.has_saved_files) && task.is_standalone()
-        || anonymous::candidates(draft, task).any(|volume| volume.contents == Contents::Files)
 }
