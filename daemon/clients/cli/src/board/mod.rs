@@ -2,16 +2,16 @@
 
 mod departure;
 mod list;
+mod power;
 mod reset;
 
 use crate::no_quorum;
-use crate::operation::carry_out_until;
 use crate::options::{Noun, Output};
 use crate::question::confirm;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use client::ApiClient;
-use management::{BoardAction, Operation, Phase, api};
+use management::{BoardAction, api};
 use model::{Node, NodeState};
 
 pub(crate) const EXAMPLES: &str = "\
@@ -38,11 +38,11 @@ pub enum Command {
     Identify(One),
     /// Restart a board, after its services have moved or stopped.
     #[command(after_help = "Example:\n  bramble board restart home-2")]
-    Restart(Power),
+    Restart(power::Power),
     /// Switch a board off, after its services have moved or stopped.
     #[command(visible_alias = "switch-off")]
     #[command(after_help = "Example:\n  bramble board off home-2")]
-    Off(Power),
+    Off(power::Power),
     /// Give a board another name. Its apps and backups stay as they are.
     #[command(after_help = "Example:\n  bramble board rename home-2 cellar")]
     Rename(Rename),
@@ -66,20 +66,6 @@ pub struct One {
     /// The board.
     #[arg(value_name = "BOARD")]
     board: String,
-}
-
-/// `bramble board restart` and `off`
-#[derive(Args)]
-pub struct Power {
-    /// The board.
-    #[arg(value_name = "BOARD")]
-    board: String,
-    /// Move no service first. On the board itself, this needs no quorum.
-    #[arg(long)]
-    now: bool,
-    /// Do not ask for confirmation.
-    #[arg(long)]
-    yes: bool,
 }
 
 /// `bramble board rename`
@@ -108,42 +94,45 @@ pub(crate) async fn run(noun: Noun<Command>) -> anyhow::Result<()> {
     let api_client = &socket.client()?;
     match command {
         Command::Ls(output) => list::run(api_client, output).await,
-        Command::Identify(One { board }) => {
-            api_client
-                .call(api::blink(&reachable_id(api_client, &board).await?))
-                .await?;
-            println!("The green light of {board} blinks for 30 seconds.");
-            Ok(())
-        }
-        Command::Restart(power) => Box::pin(switch(api_client, &power, BoardAction::Restart)).await,
-        Command::Off(power) => Box::pin(switch(api_client, &power, BoardAction::SwitchOff)).await,
-        Command::Rename(Rename { board, name }) => {
-            let node = find(api_client, &board).await?;
-            let spec = BoardAction::Rename(name.clone()).on(&node.id);
-            Box::pin(crate::operation::carry_out(api_client, &spec)).await?;
-            println!(
-                "{} is now called {name}, and answers at {name}.local.",
-                node.description.hostname
-            );
-            Ok(())
-        }
+        Command::Identify(one) => identify(api_client, one).await,
+        Command::Restart(asked) => Box::pin(power::run(api_client, &asked, BoardAction::Restart)).await,
+        Command::Off(asked) => Box::pin(power::run(api_client, &asked, BoardAction::SwitchOff)).await,
+        Command::Rename(asked) => Box::pin(rename(api_client, asked)).await,
         Command::Replace(replace) => Box::pin(departure::replace(api_client, replace)).await,
         Command::Retire(retire) => Box::pin(departure::retire(api_client, retire)).await,
         Command::Reset(reset) => Box::pin(reset::run(api_client, reset)).await,
-        Command::Repair(Repair { board, yes }) => {
-            let id = reachable_id(api_client, &board).await?;
-            if !yes {
-                confirm(&format!(
-                    "Repair {board}? It loses the images and containers' files that bramble status names. Volumes stay."
-                ))?;
-            }
-            api_client.call(api::repair_board(&id)).await?;
-            println!(
-                "{board} builds containerd's state anew, and fetches its images again: see bramble status."
-            );
-            Ok(())
-        }
+        Command::Repair(asked) => repair(api_client, asked).await,
     }
+}
+
+async fn identify(api_client: &ApiClient, One { board }: One) -> anyhow::Result<()> {
+    let id = reachable_id(api_client, &board).await?;
+    api_client.call(api::blink(&id)).await?;
+    println!("The green light of {board} blinks for 30 seconds.");
+    Ok(())
+}
+
+async fn rename(api_client: &ApiClient, Rename { board, name }: Rename) -> anyhow::Result<()> {
+    let node = find(api_client, &board).await?;
+    let spec = BoardAction::Rename(name.clone()).on(&node.id);
+    Box::pin(crate::operation::carry_out(api_client, &spec)).await?;
+
+    let former = &node.description.hostname;
+    println!("{former} is now called {name}, and answers at {name}.local.");
+    Ok(())
+}
+
+async fn repair(api_client: &ApiClient, Repair { board, yes }: Repair) -> anyhow::Result<()> {
+    let id = reachable_id(api_client, &board).await?;
+    if !yes {
+        confirm(&format!(
+            "Repair {board}? It loses the images and containers' files that bramble status names. Volumes stay."
+        ))?;
+    }
+
+    api_client.call(api::repair_board(&id)).await?;
+    println!("{board} builds containerd's state anew, and fetches its images again: see bramble status.");
+    Ok(())
 }
 
 /// Without a quorum, the error names the missing boards.
@@ -184,58 +173,4 @@ async fn reachable_id(api_client: &ApiClient, board: &str) -> anyhow::Result<Str
 
 async fn is_asked(api_client: &ApiClient, node: &str) -> anyhow::Result<bool> {
     Ok(api_client.call(api::board()).await?.node_id.as_deref() == Some(node))
-}
-
-async fn switch(api_client: &ApiClient, power: &Power, action: BoardAction) -> anyhow::Result<()> {
-    let (board, restarts) = (&power.board, action == BoardAction::Restart);
-    let id = reachable_id(api_client, board).await?;
-    if !power.yes && !restarts {
-        confirm(&format!(
-            "Switch {board} off? Apps with data on it stop, and it only starts again when its power is reconnected."
-        ))?;
-    }
-    let going = match restarts {
-        true => format!("{board} is restarting."),
-        false => format!("{board} is switching off. Once its green light stays dark, you can unplug it."),
-    };
-
-    if power.now {
-        api_client
-            .call(if restarts {
-                api::restart(&id)
-            } else {
-                api::shut_down(&id)
-            })
-            .await?;
-        println!("{going}");
-        return Ok(());
-    }
-
-    let nodes = nodes(api_client).await?;
-    let own = nodes.iter().find(|node| node.id.as_str() == id);
-    let missing = own.and_then(|own| own.missing_for_quorum(nodes.iter()));
-    if let Some(missing) = missing.filter(|_| restarts && !power.yes) {
-        confirm(&format!(
-            "{missing} does not answer, so the cluster has no quorum until {board} is back. Restart it?"
-        ))?;
-    }
-
-    // Without the only manager, no board can report the end.
-    let has_other_manager = nodes
-        .iter()
-        .any(|node| node.id.as_str() != id && node.has_manager_rights());
-    let is_reached: fn(&Operation) -> bool = match has_other_manager && !is_asked(api_client, &id).await? {
-        true => |_| false,
-        false => |operation| matches!(operation.status.phase, Phase::Restarting | Phase::SwitchingOff),
-    };
-    let last = Box::pin(carry_out_until(
-        api_client,
-        &action.on(&id.as_str().into()),
-        is_reached,
-    ))
-    .await?;
-    if !last.status.state.has_ended() {
-        println!("{going}");
-    }
-    Ok(())
 }
