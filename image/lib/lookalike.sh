@@ -66,6 +66,9 @@ vc4-kms-v3d      $vc4
 vc4-kms-v3d-pi4  $vc4 audio1 nohdmi0 nohdmi1
 vc4-kms-v3d-pi5  $vc4 audio1 nohdmi0 nohdmi1
 END
+    # A sensor, whose driver image/modules.drop names.
+    empty_tree "$2/i2c-sensor.dtbo"
+    fdtput --auto-path --type s "$2/i2c-sensor.dtbo" /fragment@0/__dormant__/bme280@76 compatible bosch,bme280
     # The chips that an overlay fits, and the overlay that the firmware loads in its place.
     empty_tree "$2/overlay_map.dtb"
     while read -r name chip target; do

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The kernel's modules: a headless board needs few of them.
 
-# Removes what image/modules.drop names, but not drivers of USB devices, and not what a kept module depends on.
+# Removes what image/modules.drop names, but not drivers of USB devices and of overlays, and not what a kept module depends on.
 slim_modules() {
     local kernel
     kernel=$(kernel_version)
@@ -15,6 +15,7 @@ slim_modules() {
     reads_our_root "$modules"
     grep -v -E -f "$work/modules.drop" "$work/modules.all" >"$work/modules.wanted"
     usb_drivers "$modules" >>"$work/modules.wanted"
+    overlay_drivers "$modules" >>"$work/modules.wanted"
     with_dependencies "$modules" <"$work/modules.wanted" >"$work/modules.kept"
     (cd "$modules" && comm -23 "$work/modules.all" "$work/modules.kept" | xargs -r rm -f && find kernel -type d -empty -delete)
     [[ $base != debian ]] || make_tryboot_module "$kernel"
@@ -25,6 +26,20 @@ slim_modules() {
 usb_drivers() {
     awk 'FILENAME ~ /modules\.alias$/ { if ($2 ~ /^usb:/) usb[$3]; next }
          { name = $0; gsub(/.*\/|\.ko.*/, "", name); gsub(/-/, "_", name); if (name in usb) print }' "$1/modules.alias" "$work/modules.all"
+}
+
+# overlay_drivers FOLDER: paths of the modules for the devices that the boot partition's overlays describe, such as a HAT's sensors.
+# I2C and SPI also match a `compatible` without its vendor.
+overlay_drivers() {
+    local overlay
+    for overlay in "$work"/boot/overlays/*.dtbo; do
+        dtc -q -f -I dtb -O dts "$overlay" | sed -n 's/^\s*compatible = //p'
+    done | sed 's/\\0/ /g; s/", "/ /g; s/[";]//g' | tr ' ' '\n' >"$work/overlay.devices"
+
+    awk 'FILENAME ~ /overlay\.devices$/ { named["of:N*T*C" $0]; sub(/^[^,]*,/, ""); named["i2c:" $0]; named["spi:" $0]; next }
+         FILENAME ~ /modules\.alias$/ { if ($2 in named) wanted[$3]; next }
+         { name = $0; gsub(/.*\/|\.ko.*/, "", name); gsub(/-/, "_", name); if (name in wanted) print }' \
+        "$work/overlay.devices" "$1/modules.alias" "$work/modules.all"
 }
 
 # reads_our_root FOLDER: checks for erofs and dm-verity, without which the kernel cannot mount the root.

@@ -47,12 +47,14 @@ fn the_cluster_at_a_glance() -> Result<()> {
     for text in [
         "2 boards, all healthy",
         "No apps yet",
-        "Back up every night",
-        "Get alerts",
+        "Set up your cluster",
     ] {
         browser.sees(text)?;
     }
     page::audit(&mut browser, "first-visit")?;
+    browser.click("#close-steps button")?;
+    browser.sees("Back up every night")?;
+    browser.sees("Get alerts")?;
     docker(board, "service create -d --name web -p 8080:80 nginx:1.10")?;
     settled(&lab, board, "web", 1)?;
     manage_it(&mut browser, &lab)?;

@@ -10,6 +10,7 @@
 //!
 //! This crate must not know containerd, packet filters or Raft: it acts by [`exec::Engine`] and reaches managers by [`Uplink`].
 
+mod clock_sync;
 mod connection;
 mod interrupted_tasks;
 mod logs;
@@ -26,6 +27,7 @@ mod task;
 mod worker;
 mod worker_state;
 
+pub use clock_sync::{ClockAdvice, ClockOrigin, ClockSync};
 pub use connection::{Ended, Uplink, run};
 pub use node_info::{LoopCounter, NodeInfo, RaftNumbers};
 pub use session_state::SessionState;

@@ -29,10 +29,14 @@ pub struct NodeInfo {
     pub tls: watch::Receiver<TlsInfo>,
     /// The id of the rotated join key that it has saved.
     pub join_key_id: watch::Receiver<Option<String>>,
+    /// Its settings in effect, if it runs the image.
+    pub settings: watch::Receiver<Option<model::board_settings::SettingsReport>>,
     /// Its conditions, which also say whether it is to get new tasks.
     pub conditions: watch::Receiver<Vec<Condition>>,
     /// Takes the milliseconds by which this board's clock is ahead of most boards' clocks, from the leader.
     pub clock_ahead: watch::Sender<i64>,
+    /// What has set its clock, and the time that it is to take.
+    pub clock_sync: crate::ClockSync,
     /// Counts the turns of the session's loop.
     pub turns: Arc<LoopCounter>,
 }
@@ -80,6 +84,7 @@ impl NodeInfo {
         Ok(NodeDescription {
             tls_info: Some(self.tls.borrow().clone()),
             join_key_id: self.join_key_id.borrow().clone(),
+            settings: self.settings.borrow().clone().map(Box::new),
             machine: Some(self.card_history.machine.clone()).filter(|machine| !machine.is_empty()),
             wired_subnet: self.wired_subnet.borrow().map(|subnet| subnet.to_string()),
             ..description

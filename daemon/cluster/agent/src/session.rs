@@ -170,6 +170,7 @@ impl Session<'_> {
         let mut logs = LogPublisher::new(self.worker.state.engine.executor.clone(), self.out.clone());
         let mut changes = self.worker.changes();
         let mut networks = self.worker.state.networks.applied();
+        let mut settings = self.me.settings.clone();
         let (mut tls, mut join_key_id) = (self.me.tls.clone(), self.me.join_key_id.clone());
         let executor = self.worker.state.engine.executor.clone();
         let mut copies = self.worker.state.engine.replication.reports();
@@ -196,6 +197,7 @@ impl Session<'_> {
                     Err(_) => return Status::cancelled("closing"),
                 },
                 Ok(()) = join_key_id.changed() => self.describe().await,
+                Ok(()) = settings.changed() => self.describe().await,
                 _ = describe.tick() => self.describe().await,
                 () = executor.description_changed() => self.describe().await,
                 changed = networks.changed() => match changed {
@@ -259,6 +261,7 @@ impl Session<'_> {
                 self.me
                     .clock_ahead
                     .send_if_modified(|known| std::mem::replace(known, ahead) != ahead);
+                self.me.clock_sync.receive(leader_heartbeat);
             }
             from_leader::Message::File(file) => self.add_file(file),
             from_leader::Message::Assign(assign) => self.assign(assign).await?,
@@ -294,6 +297,10 @@ impl Session<'_> {
                 self.session_state
                     .send_modify(|state| state.settings = Some(labels));
             }
+            from_leader::Message::BoardSettings(settings) => match serde_json::from_slice(&settings.order) {
+                Ok(order) => self.session_state.send_modify(|state| state.board_settings = Some(order)),
+                Err(error) => tracing::warn!(%error, "ignored the leader's settings for this board"),
+            },
             from_leader::Message::AlertFallback(fallback) => {
                 let settings = serde_json::from_slice(&fallback.settings).ok();
                 self.session_state

@@ -18,6 +18,8 @@ pub struct SessionState {
     pub floating_address: Option<proto::FloatingAddress>,
     /// The cluster's settings that boards need; leaders of older releases send none.
     pub settings: Option<model::Labels>,
+    /// This board's SSH keys and time servers; none until a leader has sent them.
+    pub board_settings: Option<model::board_settings::LiveOrder>,
     /// The settings for alerts without a leader, if this node is to have them; none until a leader has said so.
     pub alert_fallback: Option<Option<model::alert::AlertFallback>>,
     /// The managers and their addresses, leader first.

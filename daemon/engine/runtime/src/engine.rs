@@ -52,6 +52,7 @@ pub(crate) struct Engine {
     pub shims: Shims,
     pub sleep: Sleep,
     pub hangs: Hangs,
+    pub given_devices: crate::GivenDevices,
     pub oci_runtime: OciRuntime,
     pub config: Config,
     pub board: TemplateBoard,

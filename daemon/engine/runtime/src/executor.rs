@@ -123,6 +123,7 @@ impl Runtime {
             creations: Creations::default(),
             sleep: Sleep::default(),
             hangs: Hangs::default(),
+            given_devices: crate::GivenDevices::new(&config.run_dir),
             shims: shims.unwrap_or_default(),
             oci_runtime: OciRuntime::find().await,
             volumes,
@@ -154,6 +155,11 @@ impl Runtime {
     /// Follows the containers that hang.
     pub fn hung(&self) -> tokio::sync::watch::Receiver<Hung> {
         self.engine.hangs.subscribe()
+    }
+
+    /// The devices that containers were made with.
+    pub fn given_devices(&self) -> &crate::GivenDevices {
+        &self.engine.given_devices
     }
 
     /// The board's volumes.

@@ -48,6 +48,7 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
         no_replication: None,
         wired_subnet: None,
         witness: config.witness,
+        settings: None,
     }
 }
 

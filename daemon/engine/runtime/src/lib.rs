@@ -23,6 +23,7 @@ mod executor;
 mod exit_status;
 mod facts;
 mod failing_images;
+mod given_devices;
 mod hangs;
 mod health;
 mod health_status;
@@ -52,6 +53,7 @@ mod versions;
 
 pub use config::{ChangingLabels, Config};
 pub use executor::{OpenError, Runtime};
+pub use given_devices::{DeviceChange, GivenDevices, UsbInterface};
 pub use hangs::Hung;
 pub use holds::has_ended;
 pub use local::{Held, Local, credentials};

@@ -19,6 +19,8 @@ pub(super) fn heartbeat(me: &NodeInfo, description: Option<&NodeDescription>) ->
         conditions: me.encoded_conditions(),
         // As the clock says, however hard that is to believe.
         time_ms: Timestamp::now().as_millisecond(),
+        clock_synchronized: me.clock_sync.is_synchronized(),
+        clock_set_seconds_ago: me.clock_sync.set_seconds_ago(),
     })
 }
 

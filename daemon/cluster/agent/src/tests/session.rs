@@ -120,8 +120,10 @@ impl Reported {
             raft_numbers: self.raft_numbers.subscribe(),
             tls: self.tls.subscribe(),
             join_key_id: watch::channel(None).1,
+            settings: watch::channel(None).1,
             conditions: self.conditions.subscribe(),
             clock_ahead: watch::Sender::default(),
+            clock_sync: crate::ClockSync::default(),
             turns: Arc::new(LoopCounter::default()),
         }
     }

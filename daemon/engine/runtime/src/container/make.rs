@@ -80,6 +80,8 @@ impl Container {
         let (mounted, copies) = self.secrets_and_configs(container);
         give_to(&user, copies).await?;
         let mounted_images = Box::pin(self.hold_mounted_images(container)).await?;
+        // Before the spec reads the nodes: a reset in between then shows as a change.
+        self.record_devices().await?;
         let files = self.run_folder();
         let parts = Parts {
             task: &task,
@@ -103,6 +105,15 @@ impl Container {
         let check = health_check(&task, container, &image.config)?;
         self.write_files(&parts, check).await?;
         self.record(image.name, image.id, spec).await
+    }
+
+    async fn record_devices(&self) -> Result<(), Error> {
+        if self.options.devices.is_empty() {
+            return Ok(());
+        }
+        let given = self.engine.given_devices.clone();
+        let (id, devices) = (self.id.clone(), self.options.devices.clone());
+        run_blocking(move || given.record(&id, &devices)).await
     }
 
     /// Its included folders, and the anonymous volumes that it will mount again. A service's next task gets

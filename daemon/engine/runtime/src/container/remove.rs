@@ -42,7 +42,9 @@ impl Container {
         let (volumes, id, folder) = (self.engine.volumes.clone(), self.id.clone(), self.folder());
         let task = Some(self.task.clone()).filter(|task| !task.service_id.is_empty());
         let ended_at = self.ended_at.get().copied();
+        let given_devices = self.engine.given_devices.clone();
         let released = run_blocking(move || {
+            given_devices.forget(&id);
             // Of what a daemon before this one left only the id is known.
             let task = task.or_else(|| container_files::load_task(&folder));
             match task.as_ref().map(|task| (task, &task.origin.standalone)) {

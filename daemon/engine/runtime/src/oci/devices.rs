@@ -40,6 +40,16 @@ pub fn list_devices() -> Vec<String> {
     found
 }
 
+/// The path itself if it is a device, else the paths of the devices in that folder.
+pub fn device_paths(path: &str) -> Vec<String> {
+    if std::fs::metadata(path).is_ok_and(|facts| is_device(&facts)) {
+        return vec![path.to_owned()];
+    }
+    let mut found = Vec::new();
+    look(Path::new(path), DEPTH, &mut found);
+    found
+}
+
 fn look(folder: &Path, depth: usize, found: &mut Vec<String>) {
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
         let path = entry.path();

@@ -21,7 +21,7 @@ mod users;
 mod volume_mounts;
 
 pub use check::check;
-pub use devices::{Node, devices_of, list_devices};
+pub use devices::{Node, device_paths, devices_of, list_devices};
 pub use host::control_group;
 pub use image_mounts::{MountedImage, image_part};
 pub use inspect::StoredSpec;
