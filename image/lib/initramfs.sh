@@ -18,7 +18,7 @@ make_initramfs() {
     cp "$tree/etc/mke2fs.conf" "$ram/etc/"
     ln -s /proc/self/mounts "$ram/etc/mtab"
     install -m 755 "$image/initramfs/init" "$ram/init"
-    install -m 644 "$image"/initramfs/lib/*.sh "$image/files/usr/lib/bramble/status.sh" "$ram/lib/bramble/"
+    install -m 644 "$image"/initramfs/lib/*.sh "$image"/files/usr/lib/bramble/{status,disk-marks}.sh "$ram/lib/bramble/"
     initramfs_modules "$ram" "$kernel"
     find "$ram" -exec touch --no-dereference --date="@$SOURCE_DATE_EPOCH" {} +
     (cd "$ram" && find . -mindepth 1 | sort |
@@ -30,7 +30,7 @@ make_initramfs() {
 busybox_links() {
     local name
     for name in sh mount umount cat echo mkdir modprobe find sort xargs hexdump sleep reboot sync kill watchdog readlink \
-        basename sed dd sha256sum tr mv chmod grep switch_root printf timeout chroot rm head tail cut od date dmesg uname; do
+        basename sed dd sha256sum tr mv chmod grep switch_root printf timeout chroot rm head tail cut od date dmesg uname blockdev; do
         ln -s busybox "$1/bin/$name"
     done
 }

@@ -4,6 +4,7 @@ use crate::Adapter;
 use async_trait::async_trait;
 use controllers::OwnBoard;
 use controllers::access::data_disks::describe;
+use management::adoption::{Adopted, Adoption, Arrivals};
 use management::{BoardStep, ResetPlan};
 use model::{DataDisk, DiskAction};
 use server::Error;
@@ -66,8 +67,37 @@ impl Hardware for Adapter {
         written.await.map_err(Error::internal)?
     }
 
+    async fn set_clock(&self, time: model::Timestamp) -> Result<(), Error> {
+        controllers::upkeep::clock::set_by_owner(&self.backend, time).await
+    }
+
     async fn shut_down(&self) -> Result<(), Error> {
         self.own_board().perform(BoardStep::SwitchOff).await.map(drop)
+    }
+
+    fn arrivals(&self) -> Arrivals {
+        self.backend.adopter.arrivals(self.backend.newcomer.is_asking())
+    }
+
+    async fn blink_code(&self, id: &str) -> Result<(), Error> {
+        self.backend.adopter.blink_code(id).await
+    }
+
+    async fn adopt_board(&self, id: &str, adoption: Adoption) -> Result<Adopted, Error> {
+        self.backend.adopter.adopt(id, adoption).await
+    }
+
+    fn own_code(&self) -> Option<String> {
+        self.backend.newcomer.code()
+    }
+
+    async fn plan_system_move(&self, disk: &str) -> Result<management::SystemMovePlan, Error> {
+        let system_move = controllers::SystemMove {
+            node: &self.backend.node,
+            disks: &self.backend.disks,
+            volumes: self.backend.runtime.volumes(),
+        };
+        Box::pin(system_move.plan(disk)).await
     }
 
     async fn plan_reset(&self) -> ResetPlan {

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`upkeep`], [`loops`] | the loops that run without a request, and what wakes them |
 //! | `alerts`, `conditions` | collect what is wrong, and tell the owner, with a leader or without |
+//! | [`adoption`] | asks a cluster to adopt this board, and adopts other boards |
 //! | `operations` | performs the steps that the leader's plan names |
 //! | `transfers`, `backups` | the steps that move volumes, and those that save and restore them |
 //! | `room` | frees room on the board's disks, for those steps and for running programs |
@@ -17,6 +18,7 @@
 //! This crate must not know routes or arguments.
 
 pub mod access;
+pub mod adoption;
 mod alerts;
 mod backups;
 mod conditions;
@@ -34,7 +36,7 @@ pub use access::{ClusterAccess, NOT_A_MANAGER, NoManager, VolumeAccess, updates}
 pub use alerts::Alerts;
 pub use backups::{Backups, ClusterRestore};
 pub use conditions::Conditions;
-pub use operations::BoardSteps;
+pub use operations::{BoardSteps, SystemMove};
 pub use own_board::OwnBoard;
 pub use room::{Need, Room};
 pub use transfers::Transfers;
@@ -75,6 +77,10 @@ pub struct Backend {
 
     /// The conditions of the board and of its cluster.
     pub conditions: Conditions,
+    /// This board, while it asks to be adopted.
+    pub newcomer: Arc<adoption::Newcomer>,
+    /// Adopts other boards.
+    pub adopter: adoption::Adopter,
     /// The leader's alerts.
     pub alerts: Alerts,
     /// This board's copies and fetches of app stores.
@@ -189,6 +195,8 @@ impl Backend {
                 runtime.volumes().clone(),
                 config.interface.clone(),
             ),
+            newcomer: Arc::new(adoption::Newcomer::new(node.clone(), runtime.volumes().clone())),
+            adopter: adoption::Adopter::new(node.clone(), config.api.clone()),
             alerts: Alerts::new(cluster.clone()),
             app_stores: Arc::new(AppStores::new(node.clone())),
             steps: BoardSteps::new(effects, slot),

@@ -9,6 +9,7 @@
 
 mod apps;
 mod backups;
+mod board_settings;
 mod boards;
 mod disaster_recovery;
 mod rehearsals;
@@ -16,10 +17,12 @@ mod restores;
 mod status;
 mod step;
 mod system;
+mod system_move;
 mod updates;
 
 pub use apps::{MoveApp, OperationParts, ProtectApp, RecoverApp, RemoveApp};
 pub use backups::*;
+pub use board_settings::{ApplySettings, SettingsProgress, SettingsStep};
 pub use boards::*;
 pub use disaster_recovery::*;
 pub use rehearsals::*;
@@ -27,6 +30,7 @@ pub use restores::*;
 pub use status::*;
 pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer};
 pub use system::*;
+pub use system_move::*;
 pub use updates::*;
 
 use model::{BackupPlace, Mention, Meta, NodeId, Notice, OperationId, ServiceId};
@@ -238,6 +242,8 @@ pub enum OperationSpec {
     Board(BoardChange),
     /// Stops the services that depend on services of other boards, so that all boards can switch off together.
     PrepareShutdown,
+    /// Has boards try the cluster's settings that they lack, one board at a time.
+    ApplySettings(ApplySettings),
 }
 
 impl OperationSpec {
@@ -260,6 +266,7 @@ impl OperationSpec {
             | Self::MoveApp(_)
             | Self::Balance(_)
             | Self::Board(_)
+            | Self::ApplySettings(_)
             | Self::PrepareShutdown
             | Self::ProtectApp(_)
             | Self::RecoverApp(_)

@@ -27,9 +27,9 @@ part() {
 # Disks by how likely the firmware started from them: it tells the way (1 card, 4 USB, 5 USB 2 of a CM4, 6 NVMe), not the disk.
 disks() {
     case $boot_mode in
-    4 | 5) order="sd mmcblk nvme vd" ;;
-    6) order="nvme mmcblk sd vd" ;;
-    *) order="mmcblk nvme sd vd" ;;
+    4 | 5) order="sd mmcblk vd nvme" ;;
+    6) order="nvme mmcblk vd sd" ;;
+    *) order="mmcblk vd nvme sd" ;;
     esac
     for kind in $order; do
         for path in /sys/block/"$kind"*; do
@@ -56,23 +56,30 @@ is_ours() {
 find_disk() {
     tries=120
     while [ $tries -gt 0 ]; do
+        find_old_disk
         for disk in $(disks); do
-            if is_ours "$disk"; then
-                settle_usb || continue
-                return 0
-            fi
+            is_ours "$disk" || continue
+            is_successor "$disk" && return 0
+            # A retired disk starts no other disk than its successor. At USB it may merely be plugged in, beside the disk that has started.
+            case $old_disk in
+            '' | sd*) settle_usb && old_disk= && return 0 ;;
+            esac
         done
         tries=$((tries - 1))
         sleep 0.5
         load_drivers
     done
+    [ -z "$old_disk" ] || give_up_on_old_disk 'the new disk is missing' "plug the new disk in, and check its cable and power supply"
     return 1
 }
 
-# Started from USB, with a card of the same image in the slot: the USB disk may only be slower to come.
-settle_usb() {
-    case $boot_mode-$disk in
+# is_firmwares DISK: whether the firmware may have started from it. A virtual machine's card is a virtio disk.
+is_firmwares() {
+    case $boot_mode-$1 in
     [45]-sd* | 6-nvme*) return 0 ;;
-    [456]-*) [ "$tries" -lt 80 ] ;;
+    [456]-* | 1-sd* | 1-nvme*) return 1 ;;
     esac
 }
+
+# Started from USB, with a card of the same image in the slot: the USB disk may only be slower to come. So may any other kind of disk.
+settle_usb() { is_firmwares "$disk" || [ "$tries" -lt 80 ]; }

@@ -11,7 +11,9 @@ on_card() {
     mkdir -p /config
     mount -t vfat -o ro "$(part "$disk" 1)" /config || return 0
     "$@"
+    card_result=$?
     umount /config
+    return $card_result
 }
 
 # Tells of a crash of the kernel, or else of a card's first start. The running system writes the next note.

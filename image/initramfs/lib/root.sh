@@ -53,6 +53,8 @@ open_root() {
 # for good, if that one's root can be read: it was the usual one before.
 leave_slot() {
     [ "$try" = 1 ] && give_up "the new root cannot be read"
+    # The firmware would not read the new disk's choice of a slot.
+    [ -z "$old_disk" ] || give_up_on_old_disk 'the system on the new disk is damaged' 'take this disk out of the board'
     say "the root of this slot is damaged"
     mkdir -p /other /config
     for other in 2 3; do

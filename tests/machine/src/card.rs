@@ -52,6 +52,20 @@ impl Card {
         })
     }
 
+    /// A blank disk of the same kind, in the same folder.
+    pub(super) fn blank_beside(&self, name: &str, bytes: u64) -> Result<Self> {
+        let file = self.desk.join(format!("{name}.qcow2"));
+        run(Command::new("qemu-img")
+            .args(["create", "-q", "-f", "qcow2"])
+            .arg(&file)
+            .arg(bytes.to_string()))
+        .ok()?;
+        Ok(Card {
+            file,
+            desk: self.desk.clone(),
+        })
+    }
+
     /// The file, for QEMU.
     pub fn file(&self) -> &Path {
         &self.file

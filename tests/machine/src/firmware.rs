@@ -14,6 +14,6 @@ mod filter;
 mod mbr;
 
 pub use autoboot::{Choice, choose};
-pub use config::{Loads, command_line, loads};
+pub use config::{Loads, command_line, hangs, loads};
 pub use filter::Model;
 pub use mbr::{Partition, TABLE_BYTES, partitions};

@@ -37,6 +37,8 @@ pub(super) enum Service {
     Ssh = 22,
     /// The Engine API over TCP.
     Api = 2376,
+    /// The web page.
+    Page = 2378,
 }
 
 /// A LAN that ends with the value.
@@ -76,7 +78,7 @@ impl Lan {
         // All are held until all are chosen, so that no two are the same.
         let mut held = Vec::new();
         for number in FIRST..FIRST + ADDRESSES {
-            for service in [Service::Ssh, Service::Api] {
+            for service in [Service::Ssh, Service::Api, Service::Page] {
                 let listener = TcpListener::bind("127.0.0.1:0")?;
                 let (port, inner) = (listener.local_addr()?.port(), service as u16);
                 user.push_str(&format!(",hostfwd=tcp:127.0.0.1:{port}-10.0.2.{number}:{inner}"));

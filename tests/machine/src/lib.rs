@@ -10,6 +10,7 @@
 
 mod card;
 mod console;
+mod disks;
 pub mod firmware;
 mod lan;
 mod machine;
@@ -22,6 +23,7 @@ mod switch;
 
 pub use card::{CARD_BYTES, Card, Fat, raw_image};
 pub use console::last_line;
+pub use disks::Plugged;
 pub use machine::Machine;
 pub use player::Ended;
 pub use qemu::{BootDisk, Hardware, Kind};

@@ -19,6 +19,7 @@ use serde_json::json;
 use super::{
     card::Card,
     console::{Console, last_line},
+    disks::{Disks, Plugged},
     firmware::Choice,
     lan::{Lan, Service},
     pi3::HEADER_LOG,
@@ -60,7 +61,7 @@ impl Machine {
             site: site.clone(),
             name: format!("machine-{number}"),
             hardware,
-            card,
+            disks: Disks::new(card),
             dir: dir.to_owned(),
             network: lan.plug()?,
             mac: mac.to_string(),
@@ -82,7 +83,26 @@ impl Machine {
 
     /// Its card, for looking at and changing while the machine is off.
     pub fn card(&self) -> &Card {
-        &self.parts.card
+        &self.parts.disks.card
+    }
+
+    /// Adds a blank NVMe disk beside the card, from the next boot on.
+    ///
+    /// # Errors
+    /// When the machine has one already, or qemu-img fails.
+    pub fn add_ssd(&self, bytes: u64) -> Result<()> {
+        let ssd = self.card().blank_beside("ssd", bytes)?;
+        self.parts
+            .disks
+            .ssd
+            .set(ssd)
+            .ok()
+            .context("the machine has an SSD already")
+    }
+
+    /// Chooses the disks and the boot order of the next boots.
+    pub fn plug_disks(&self, plugged: Plugged) {
+        *self.parts.disks.plugged() = plugged;
     }
 
     /// The log of its serial port.
@@ -166,6 +186,15 @@ impl Machine {
     pub fn plug_cable(&self, plugged: bool) -> Result<()> {
         self.parts.is_plugged.store(plugged, Ordering::SeqCst);
         self.life.as_ref().map_or(Ok(()), |life| life.set_link(plugged))
+    }
+
+    /// Plugs in a USB serial stick with this serial number, until the next restart. The machine needs a USB disk, for its USB ports.
+    ///
+    /// # Errors
+    /// When the machine is off.
+    pub fn plug_serial_stick(&self, serial: &str) -> Result<()> {
+        let life = self.life.as_ref().context("the machine is off")?;
+        life.add_serial_stick(serial)
     }
 
     /// Lets the machine run for so long: for a power cut at a moment that nothing marks.
@@ -272,6 +301,14 @@ impl Machine {
     /// When the board has no address yet.
     pub fn api(&self) -> Result<String> {
         Ok(format!("tcp://localhost:{}", self.forwarded_port(Service::Api)?))
+    }
+
+    /// The port of this machine's loopback that leads to the web page.
+    ///
+    /// # Errors
+    /// When the board has no address yet.
+    pub fn page_port(&self) -> Result<u16> {
+        self.forwarded_port(Service::Page)
     }
 
     fn is_on(&self) -> bool {

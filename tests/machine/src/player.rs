@@ -25,7 +25,8 @@ use lab::{Name, join_lab, pause, typed};
 use serde_json::{Value, json};
 
 use super::{
-    card::{Card, Fat},
+    card::Fat,
+    disks::Disks,
     firmware::{Choice, Loads, choose, command_line, loads},
     pi3::{self, Halt, HaltWatch},
     qemu::{Boot, Hardware, Kind, own_device_tree, tell_choice},
@@ -45,7 +46,7 @@ pub(super) struct Parts {
     pub site: Name,
     pub name: String,
     pub hardware: Hardware,
-    pub card: Card,
+    pub disks: Disks,
     /// The folder of its files.
     pub dir: PathBuf,
     pub network: String,
@@ -142,6 +143,20 @@ impl Life {
             Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
             written => written.context("QEMU takes no orders"),
         }
+    }
+
+    /// Plugs an FTDI serial stick into a running QEMU. What is written to it is discarded.
+    pub fn add_serial_stick(&self, serial: &str) -> Result<()> {
+        let mut state = self.shared.state();
+        let (_, orders) = state.now.as_mut().context("QEMU does not run")?;
+        let sink = json!({ "id": serial, "backend": { "type": "null", "data": {} } });
+        let stick =
+            json!({ "driver": "usb-serial", "chardev": serial, "serial": serial, "always-plugged": true });
+        for (command, arguments) in [("chardev-add", sink), ("device_add", stick)] {
+            let order = json!({ "execute": command, "arguments": arguments });
+            writeln!(orders, "{order}").context("QEMU takes no orders")?;
+        }
+        Ok(())
     }
 
     /// Cuts the power, in this moment, and waits until QEMU is gone.
@@ -302,13 +317,19 @@ fn shutdown_reason(line: &str) -> Option<String> {
 /// Does the firmware's work: chooses a partition of the card, and reads the files that it names.
 fn load(parts: &Parts, tryboot: bool) -> Result<(Choice, Boot)> {
     let model = parts.hardware.model;
-    let partitions = parts.card.partitions()?;
+    let (boot_disk, card) = parts.disks.first_bootable(parts.hardware.boot_disk)?;
+    let partitions = card.partitions()?;
     let first = partitions.iter().find(|one| one.is_fat());
     let first = first.context("the card has no FAT partition")?;
-    let autoboot = parts.card.fat(first.number)?.text("autoboot.txt")?;
+    let autoboot = card.fat(first.number)?.text("autoboot.txt")?;
     let choice = choose(&partitions, autoboot.as_deref(), model, tryboot)?;
-    let fat = parts.card.fat(choice.partition)?;
+    let fat = card.fat(choice.partition)?;
     let settings = fat.text(choice.settings())?.unwrap_or_default();
+    if super::firmware::hangs(&settings, &|name| fat.text(name).ok()?, model, tryboot) {
+        // The restart forgets the trial.
+        anyhow::ensure!(tryboot, "{} hangs with the settings of partition {}", parts.name, choice.partition);
+        return load(parts, false);
+    }
     let named = loads(&settings, model, tryboot);
     let lay = |name: &str, as_name: &str| -> Result<PathBuf> {
         let content = fat
@@ -318,7 +339,15 @@ fn load(parts: &Parts, tryboot: bool) -> Result<(Choice, Boot)> {
         fs::write(&file, content)?;
         Ok(file)
     };
-    let device_tree = device_tree(parts, choice, &named, &fat, &lay)?;
+    let device_tree = device_tree(parts, &named, &fat, &lay)?;
+    tell_choice(
+        &device_tree,
+        choice,
+        Hardware {
+            boot_disk,
+            ..parts.hardware
+        },
+    )?;
     let of_card = command_line(
         &fat.text(&named.cmdline)?.unwrap_or_default(),
         parts.hardware.serial(),
@@ -326,7 +355,9 @@ fn load(parts: &Parts, tryboot: bool) -> Result<(Choice, Boot)> {
     let boot = Boot {
         hardware: parts.hardware,
         name: parts.name.clone(),
-        card: parts.card.file().to_owned(),
+        card: parts.disks.card.file().to_owned(),
+        has_card: parts.disks.present_card().is_some(),
+        ssd: parts.disks.present_ssd().map(|ssd| ssd.file().to_owned()),
         console: parts.console(),
         word: parts.word(),
         network: parts.network.clone(),
@@ -346,10 +377,9 @@ fn load(parts: &Parts, tryboot: bool) -> Result<(Choice, Boot)> {
     Ok((choice, boot))
 }
 
-/// The board's own device tree (`virt` has QEMU make one; a Pi's is a file beside the kernel), with the firmware's choice in it.
+/// The board's own device tree (`virt` has QEMU make one; a Pi's is a file beside the kernel).
 fn device_tree(
     parts: &Parts,
-    choice: Choice,
     named: &Loads,
     fat: &Fat,
     lay: &impl Fn(&str, &str) -> Result<PathBuf>,
@@ -373,7 +403,6 @@ fn device_tree(
             tree
         }
     };
-    tell_choice(&tree, choice, parts.hardware)?;
     Ok(tree)
 }
 

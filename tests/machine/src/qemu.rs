@@ -151,6 +151,10 @@ pub(super) struct Boot {
     /// For people who look at the list of processes.
     pub name: String,
     pub card: PathBuf,
+    /// False if the card is out of a `virt` machine.
+    pub has_card: bool,
+    /// An NVMe disk beside the card.
+    pub ssd: Option<PathBuf>,
     /// The file that the serial port writes to.
     pub console: PathBuf,
     /// The file for the board's requests to the firmware.
@@ -230,7 +234,15 @@ impl Boot {
                 if self.hardware.has_usb_disk || self.hardware.boot_disk == BootDisk::Usb {
                     add(["-device".as_ref(), "qemu-xhci".as_ref()]);
                 }
-                add(["-device".as_ref(), self.hardware.boot_disk.device().as_ref()]);
+                if self.has_card {
+                    add(["-device".as_ref(), self.hardware.boot_disk.device().as_ref()]);
+                }
+                if let Some(ssd) = &self.ssd {
+                    let options =
+                        "id=ssd,if=none,format=qcow2,cache=unsafe,discard=unmap,detect-zeroes=unmap,file=";
+                    add(["-drive".as_ref(), &file(options, ssd, "")]);
+                    add(["-device".as_ref(), "nvme,drive=ssd,serial=ssd".as_ref()]);
+                }
                 add([
                     "-device".as_ref(),
                     // Nobody starts from the network, and not every machine has the program for it.

@@ -107,7 +107,15 @@ impl Site {
     /// # Errors
     /// When docker-registry does not start.
     pub fn start_registry(&self) -> Result<Registry> {
-        Registry::start(&self.name, self.lan.registry)
+        Registry::start(&self.name, self.lan.registry, true)
+    }
+
+    /// Starts a registry on the LAN that needs no login.
+    ///
+    /// # Errors
+    /// When docker-registry does not start.
+    pub fn start_mirror(&self) -> Result<Registry> {
+        Registry::start(&self.name, self.lan.registry, false)
     }
 
     /// A machine, counted from 1.

@@ -165,7 +165,7 @@ async fn take_into_use(api_client: &ApiClient, disk: &DataDisk, asked: &Use) -> 
     Ok(())
 }
 
-fn confirm(disk: &DataDisk, code: &str) -> anyhow::Result<()> {
+pub(crate) fn confirm(disk: &DataDisk, code: &str) -> anyhow::Result<()> {
     eprint!("{}", warning(disk, code));
     match ask("Type \"erase\" to erase this disk: ")?.as_str() {
         "erase" => Ok(()),
@@ -174,7 +174,7 @@ fn confirm(disk: &DataDisk, code: &str) -> anyhow::Result<()> {
 }
 
 /// What a user is about to lose.
-fn warning(disk: &DataDisk, code: &str) -> String {
+pub(crate) fn warning(disk: &DataDisk, code: &str) -> String {
     let mut text = format!(
         "{}:{}: {}",
         disk.board,

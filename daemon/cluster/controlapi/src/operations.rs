@@ -129,6 +129,11 @@ pub fn cancel(view: &View, id: &OperationId, now: Timestamp) -> Result<Transacti
     let is_running = old.status.state == OperationState::Running;
     let goes_only_forward = match old.status.phase {
         Phase::Removing => true,
+        // The board commits the move of its system by itself.
+        Phase::Restarting | Phase::Checking => matches!(
+            &old.spec,
+            OperationSpec::Board(change) if matches!(change.action, management::BoardAction::MoveSystem(_))
+        ),
         Phase::Restoring => old.status.has_staged(),
         _ => false,
     };

@@ -1,6 +1,6 @@
 //! Operations on boards, and planned moves. `owner` has their random orders.
 
-use crate::owner::boards::plan;
+use crate::owner::boards::{plan, system_move};
 use crate::owner::home::{Home, VOLUMES, removal};
 use crate::simulated::{SimulatedCluster, node_id, spec};
 use jiff::SignedDuration;
@@ -233,6 +233,53 @@ fn a_restart_leaves_the_data_on_its_board_and_ends_the_drain() {
         home.simulated.view.node(&node_id(2)).unwrap().spec.availability,
         Availability::Active
     );
+}
+
+#[test]
+fn apps_run_while_a_system_is_copied_and_the_move_can_be_cancelled_until_the_restart() {
+    let home = &mut Home::new(1, Some(2));
+    let spec = system_move(home, 2);
+    let task = home.running("shop_db")[0].id.clone();
+
+    home.simulated.disks.stalled = Some(Phase::Copying);
+    let id = home.start(&spec).unwrap();
+    home.pass(30);
+    home.cancel(&id).unwrap();
+    assert!(home.follow(&id).unwrap_err().starts_with("cancelled"));
+    assert_eq!(home.running("shop_db")[0].id, task);
+
+    home.simulated.disks.stalled = Some(Phase::Restarting);
+    let id = home.start(&spec).unwrap();
+    home.until("the restart", |home| {
+        home.operation(&id).status.phase == Phase::Restarting
+    });
+    assert!(home.running("shop_db").is_empty());
+    assert!(home.cancel(&id).is_err());
+
+    home.simulated.disks.stalled = None;
+    home.follow(&id).unwrap();
+    home.until_running();
+    assert_eq!(home.board_of("shop_db"), 2);
+}
+
+#[test]
+fn a_system_moves_only_with_the_image_and_beside_no_other_change_of_a_system() {
+    let home = &mut Home::new(1, Some(2));
+    let disk = |device: &str| SystemDisk {
+        device: device.to_owned(),
+        consent: String::new(),
+    };
+    let mut refusal = |device| {
+        home.start(&BoardAction::MoveSystem(disk(device)).on(&node_id(2)))
+            .unwrap_err()
+    };
+    assert!(refusal("sda").contains("does not run Bramble's image"));
+    assert!(refusal("../sda").contains("by its device"));
+
+    home.simulated.disks.stalled = Some(Phase::Copying);
+    let (first, second) = (system_move(home, 2), system_move(home, 1));
+    home.start(&first).unwrap();
+    assert!(home.start(&second).unwrap_err().contains("move the system"));
 }
 
 #[test]

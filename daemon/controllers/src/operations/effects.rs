@@ -71,6 +71,10 @@ impl Board for Effects {
                 };
                 Box::pin(update.perform(context, step)).await
             }
+            Action::Settings(step) => {
+                let node = &self.cluster.node;
+                Box::pin(super::board_settings::perform(node, context, step, request.settings)).await
+            }
             Action::Board(step) => {
                 let board = crate::OwnBoard {
                     node: self.cluster.node.clone(),
@@ -80,6 +84,14 @@ impl Board for Effects {
             }
             Action::Backup(BackupStep::Relocate { folder, .. }) => {
                 Box::pin(self.backups.relocate(context, folder, repository()?)).await
+            }
+            Action::MoveSystem(step) => {
+                let system_move = super::SystemMove {
+                    node: &self.cluster.node,
+                    disks: &self.disks,
+                    volumes: self.volumes.direct(),
+                };
+                Box::pin(system_move.perform(context, step)).await
             }
             Action::Import(spec) => {
                 Box::pin(import::perform(&self.disks, self.volumes.direct(), context, spec)).await

@@ -6,6 +6,7 @@
 //!                                                                               transfers, backups
 //! ```
 
+mod board_settings;
 mod effects;
 mod followers;
 mod import;
@@ -14,6 +15,8 @@ pub(crate) mod remote;
 pub mod runner;
 mod steps;
 mod system;
+mod system_move;
 
 pub(crate) use effects::Effects;
 pub use steps::BoardSteps;
+pub use system_move::SystemMove;

@@ -76,6 +76,10 @@ impl Leader for LocalLeader {
         if let OperationSpec::RemoveApp(spec) = &operation.spec {
             request.removed_app = Some(spec.app.clone());
         }
+        if let (Action::Settings(_), Some(id)) = (&step.action, &step.node) {
+            let order = controlapi::board_settings::trial_order(&cluster.view, id, &operation.id);
+            request.settings = order.map(Box::new);
+        }
         if let Action::Backup(work) = &step.action {
             if node.is_none() {
                 let steps = LeaderSteps(&backend.backups);

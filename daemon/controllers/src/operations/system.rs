@@ -20,7 +20,7 @@ use std::time::Duration;
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A board that is busy with another installation, or with a trial, is asked again.
-fn failure(error: slots::Error) -> Error {
+pub(super) fn failure(error: slots::Error) -> Error {
     match error {
         slots::Error::Busy(reason) => Error::Unavailable(reason),
         other => refused(other),

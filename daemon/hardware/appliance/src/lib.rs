@@ -3,6 +3,7 @@
 //! ```text
 //!  SD card ── setup ──→ host name, network, ssh, time zone        before the network is up
 //!             card_file ←── the daemon takes secrets off the card
+//!  from_cluster ──→ the settings that win over the card's         handed in by the daemon
 //!  sensors ──→ labels, conditions ──→ the managers (no new tasks for an unfit board)
 //!  uplink ──→ a condition that says why the board has no network
 //!  led, status_file, watchdog ←── the node's state and conditions  handed in by the daemon
@@ -14,6 +15,7 @@ pub mod board;
 pub mod card_file;
 pub mod conditions;
 pub mod confirm;
+pub mod from_cluster;
 pub mod hostname;
 pub mod led;
 pub mod name_servers;
@@ -26,6 +28,7 @@ pub mod slot;
 pub mod slots;
 pub mod status_file;
 pub mod system;
+pub mod system_move;
 pub mod trials;
 pub mod uplink;
 pub mod watchdog;

@@ -16,7 +16,11 @@ pub fn system_conditions(slots: &Paths) -> Vec<Condition> {
             .advise("run bramble slot status on the board for details")
     };
     let of_systems = facts.problems.into_iter().map(condition);
-    of_systems.chain(slots::eeprom::outdated(slots)).collect()
+    let of_firmware = [
+        crate::system_move::condition(slots),
+        slots::eeprom::outdated(slots),
+    ];
+    of_systems.chain(of_firmware.into_iter().flatten()).collect()
 }
 
 /// The board's model, software and readings.

@@ -66,6 +66,14 @@ routes! {
     /// Plans the retirement of a board, or the replacement of a board that is down, and changes nothing.
     Admin GET "/bramble/nodes/{id}/departure"
         plan_departure(id; successor: Option<&str>, same_folders: bool, leaves_files: bool) -> crate::DeparturePlan;
+    /// The boards on the network that ask to join; at most 16.
+    View GET "/bramble/arrivals" arrivals() -> crate::adoption::Arrivals;
+    /// Has such a board's LED show its code.
+    Admin POST "/bramble/arrivals/{id}/blink" blink_code(id) -> ();
+    /// Adopts such a board.
+    Admin POST "/bramble/arrivals/{id}/adopt" adopt(id) with (crate::adoption::Adoption) -> crate::adoption::Adopted;
+    /// The code of the board that is asked, while a cluster can adopt it by a code.
+    Admin GET "/bramble/board/code" own_code() -> Option<String>;
     /// What the reset of the board that is asked would erase. It needs no cluster.
     Admin GET "/bramble/board/reset" plan_own_reset() -> crate::ResetPlan;
     /// Erases the apps' data, the images and the membership of the board that is asked.
@@ -74,8 +82,14 @@ routes! {
     Admin GET "/bramble/nodes/{id}/reset" plan_reset(id) -> crate::ResetPlan;
     /// Resets a node's board.
     Admin POST "/bramble/nodes/{id}/reset" reset_board(id) -> ();
+    /// The cluster's settings for its boards, and those in effect on each board.
+    View GET "/bramble/board-settings" board_settings() -> model::board_settings::SettingsListing;
+    /// Changes those settings. A change that can cut a board off starts an operation under the ID `operation`, and is stored if that succeeds.
+    Admin PUT "/bramble/board-settings" change_board_settings(; operation: &str) with (model::board_settings::SettingsChange) -> ();
     /// Writes a Wi-Fi network to a board's card. The board uses it from its next start.
     Admin PUT "/bramble/nodes/{id}/wifi" set_wifi(id) with (WifiSettings) -> ();
+    /// Sets the clock of the board that is asked to a time of RFC 3339. Boards without a time server follow it.
+    Admin PUT "/bramble/board/clock" set_clock(; time: &str) -> ();
     /// The managers that do not answer, and the apps in this manager's own store. It needs no leader.
     View GET "/bramble/board/last-known" last_known() -> LastKnown;
     /// Whether the board can take over from the only manager. It needs no leader.
@@ -179,6 +193,10 @@ routes! {
     View GET "/bramble/disks" disks() -> DiskList;
     /// The disks of the board that is asked.
     View GET "/bramble/board/disks" board_disks() -> Vec<DataDisk>;
+    /// What the move of its system to one of its disks would do to the board that is asked.
+    Admin GET "/bramble/board/system-move/{disk}" plan_own_system_move(disk) -> crate::SystemMovePlan;
+    /// The same for a node's board.
+    Admin GET "/bramble/nodes/{id}/system-move/{disk}" plan_system_move(id, disk) -> crate::SystemMovePlan;
     /// Acts on a disk of the board that is asked.
     Admin POST "/bramble/board/disks/{disk}" change_disk(disk) with (DiskAction) -> ();
     /// Acts on a disk of a node's board.

@@ -34,6 +34,8 @@ pub enum BoardAction {
     Retire(Departure),
     /// It is dead: its apps continue from their backups, and the cluster forgets it.
     Replace(Departure),
+    /// Its system and its data move to this disk, and it restarts from there.
+    MoveSystem(crate::SystemDisk),
 }
 
 impl BoardAction {

@@ -66,6 +66,8 @@ impl Step {
             | Action::RemoveVolumes(_)
             | Action::RemoveNodes(_)
             | Action::Board(_)
+            | Action::MoveSystem(_)
+            | Action::Settings(_)
             | Action::RemoveApp(_) => return None,
         };
         Some(Self {
@@ -120,6 +122,10 @@ pub enum Action {
     Import(crate::Import),
     /// Works on the board itself.
     Board(crate::BoardStep),
+    /// Works on the move of the board's system to another disk.
+    MoveSystem(crate::SystemMoveStep),
+    /// Works on the board's settings.
+    Settings(crate::SettingsStep),
 }
 
 /// Volumes whose files are copied.
@@ -159,6 +165,9 @@ pub struct StepRequest {
     /// The app whose volumes the step removes. The board sets those aside for an undo.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removed_app: Option<String>,
+    /// The settings of an [`Action::Settings`]. They are not stored with the step, as they may have a passphrase.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<Box<model::board_settings::TrialOrder>>,
 }
 
 impl StepRequest {
@@ -171,6 +180,7 @@ impl StepRequest {
             registry_auth: None,
             repository: None,
             removed_app: None,
+            settings: None,
         }
     }
 }
@@ -263,6 +273,9 @@ pub struct StepOutput {
     /// Of [`crate::BoardStep::ListImages`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub images: Vec<String>,
+    /// Of [`crate::SettingsStep::Prepare`]: false if the board has taken the settings without a trial.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub needs_restart: bool,
     /// Of [`Action::Backup`].
     pub backup: BackupOutput,
     /// Lines for the user, which are added to the operation's notes.

@@ -142,7 +142,7 @@ fn first_lost(size: u64, salt: u64, disk: &mut impl Blocks) -> io::Result<Option
 }
 
 /// Refuses a disk that is smaller than it says, or does not keep what is written.
-fn check_capacity(mut disk: &File, size: u64) -> io::Result<()> {
+pub(crate) fn check_capacity(mut disk: &File, size: u64) -> io::Result<()> {
     let salt = model::Timestamp::now().as_microsecond().unsigned_abs();
     let Some(offset) = first_lost(size, salt, &mut disk)? else {
         return Ok(());

@@ -19,6 +19,7 @@ mod device;
 mod driver;
 mod failed_requests;
 mod format;
+mod giving_up;
 mod hotplug;
 mod known;
 mod mount;

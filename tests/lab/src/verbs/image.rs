@@ -3,15 +3,20 @@
 pub(super) mod boot;
 mod boot_disks;
 mod checks;
+mod clocks;
 pub(super) mod cluster;
 mod cuts;
+mod devices;
 mod healing;
 mod home;
 mod imager;
+mod move_cuts;
+mod move_system;
 mod old_eeprom;
 pub(super) mod over_release;
 pub(super) mod raspi3b;
 mod rolling;
+mod settings;
 mod shell;
 mod sleep;
 mod small;
@@ -68,14 +73,32 @@ pub enum Part {
     Cluster,
     /// Two machines boot from an NVMe and a USB disk, form a cluster, and run a service with a memory limit
     BootDisks,
+    /// A board moves to an NVMe disk that its firmware can't start; its old card starts the old data only on request
+    MoveSystem,
+    /// A board moves to an NVMe disk under a writing PostgreSQL, with a power cut at each step
+    MoveCuts,
+    /// A board that has moved is updated, and its old card does not roll it back
+    MoveUpdate,
     /// Two machines: `docker compose` on a board, and `.local` names there and in containers
     Shell,
-    /// Three cards written by Raspberry Pi Imager form a cluster; another user's card only joins when invited
+    /// The tutorial in a browser: Imager's cards, an app and its backup, and the adoption of two boards
     Imager,
     /// A damaged root, a daemon that does not start and a missing cable each leave their cause in status.txt on the card
     Status,
     /// A simulated radio joins hostapd's networks; a wrong passphrase is named, and corrected on the card
     Wifi,
+    /// Two machines: time servers, a fixed address, and an SSH key that is revoked while its board is off
+    Settings,
+    /// Two machines: a wrong Wi-Fi passphrase takes itself back, and reaches no second board
+    SettingsWifi,
+    /// Two machines: a boot setting that does not start, and a power cut, each end a trial
+    SettingsBoot,
+    /// Overlays, modules, quirks and the serial console take effect, and survive a system update
+    SettingsUpdate,
+    /// Two machines without a time server take the time from the owner, and from each other
+    Clocks,
+    /// I²C, /dev/serial0, and USB serial sticks that reset under their containers
+    Devices,
     /// Power cuts during the first boot and later boots: the next boot succeeds
     Cuts,
     /// A shutdown waits for a program that needs a minute, and containerd's damaged database heals after a power cut
@@ -152,10 +175,19 @@ impl Part {
             Part::Boot => boot::boot(task, story),
             Part::Cluster => cluster::cluster(task, story),
             Part::BootDisks => boot_disks::boot_disks(task, story),
+            Part::MoveSystem => move_system::move_system(task, story),
+            Part::MoveCuts => move_cuts::move_cuts(task, story),
+            Part::MoveUpdate => move_system::move_update(task, story),
             Part::Shell => shell::shell(task, story),
             Part::Imager => imager::imager(task, story),
             Part::Status => status::status(task, story),
             Part::Wifi => wifi::wifi(task, story),
+            Part::Settings => settings::keys_and_address(task, story),
+            Part::SettingsWifi => settings::wifi(task, story),
+            Part::SettingsBoot => settings::boot(task, story),
+            Part::SettingsUpdate => settings::update(task, story),
+            Part::Clocks => clocks::clocks(task, story),
+            Part::Devices => devices::devices(task, story),
             Part::Cuts => cuts::cuts(task, story),
             Part::Healing => healing::healing(task, story),
             Part::Update => update::update(task, story),

@@ -51,6 +51,17 @@ pub fn loads(text: &str, model: Model, tryboot: bool) -> Loads {
     }
 }
 
+/// True if the settings ask for a clock at which no Pi runs. Such a board hangs, and its watchdog restarts it. `read` gives an included file.
+pub fn hangs(text: &str, read: &dyn Fn(&str) -> Option<String>, model: Model, tryboot: bool) -> bool {
+    const MAX_MHZ: u32 = 4000;
+    let is_too_fast = |line: &str| value(line, "arm_freq").and_then(|mhz| mhz.parse().ok()) > Some(MAX_MHZ);
+
+    lines(text, model, tryboot).any(|line| {
+        let included = line.strip_prefix("include ").and_then(read).unwrap_or_default();
+        is_too_fast(line) || lines(&included, model, tryboot).any(is_too_fast)
+    })
+}
+
 /// The command line as the firmware hands it on: the file's one line, with the board's serial port by its real name.
 ///
 /// # Errors

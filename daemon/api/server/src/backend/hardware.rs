@@ -15,8 +15,29 @@ pub trait Hardware: Send + Sync {
     async fn change_disk(&self, disk: &str, action: DiskAction) -> Result<(), Error>;
     /// Writes a Wi-Fi network to the board's card.
     async fn set_wifi(&self, wifi: model::WifiSettings) -> Result<(), Error>;
+    /// Sets the board's clock for the owner.
+    async fn set_clock(&self, time: model::Timestamp) -> Result<(), Error>;
     /// Gives up containerd's damaged state, whatever is lost with it.
     async fn repair(&self) -> Result<(), Error>;
+
+    /// The boards on the network that ask to join.
+    fn arrivals(&self) -> management::adoption::Arrivals;
+
+    /// Has the LED of the arrival with this key show its code.
+    async fn blink_code(&self, id: &str) -> Result<(), Error>;
+
+    /// Adopts the arrival with this key.
+    async fn adopt_board(
+        &self,
+        id: &str,
+        adoption: management::adoption::Adoption,
+    ) -> Result<management::adoption::Adopted, Error>;
+
+    /// This board's code, while a cluster can adopt it by a code.
+    fn own_code(&self) -> Option<String>;
+
+    /// What the move of the board's system to the disk with this name or device would do.
+    async fn plan_system_move(&self, disk: &str) -> Result<management::SystemMovePlan, Error>;
 
     /// What a reset would erase.
     async fn plan_reset(&self) -> management::ResetPlan;

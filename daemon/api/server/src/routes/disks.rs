@@ -18,6 +18,7 @@ pub(crate) fn routes() -> Router<ApiState> {
         .route("/bramble/disks", get(of_all_boards))
         .route("/bramble/board/disks", get(of_this_board))
         .route("/bramble/board/disks/{disk}", post(change))
+        .route("/bramble/board/system-move/{disk}", get(plan_system_move))
 }
 
 async fn of_this_board(State(state): State<ApiState>) -> Json<Vec<DataDisk>> {
@@ -42,6 +43,13 @@ async fn of_all_boards(State(state): State<ApiState>) -> Json<DiskList> {
     disks.sort_by(|one, other| one.board.cmp(&other.board));
     let unanswered = silent.into_iter().map(|node| node.description.hostname).collect();
     Json(DiskList { disks, unanswered })
+}
+
+async fn plan_system_move(
+    State(state): State<ApiState>,
+    Path(disk): Path<String>,
+) -> Result<Json<management::SystemMovePlan>, HttpError> {
+    Ok(Json(state.backend.plan_system_move(&disk).await?))
 }
 
 async fn change(

@@ -21,6 +21,7 @@ pub(crate) fn routes() -> Router<ApiState> {
     of_this_board()
         .route("/bramble/nodes/{id}/blink", post(answer))
         .route("/bramble/nodes/{id}/disks/{disk}", post(answer))
+        .route("/bramble/nodes/{id}/system-move/{disk}", get(answer))
         .route("/bramble/nodes/{id}/files/{volume}", get(answer).post(answer))
         .route(
             "/bramble/nodes/{id}/files/{volume}/content",
@@ -52,6 +53,7 @@ fn of_this_board() -> Router<ApiState> {
         .route("/bramble/board/reset", get(plan_reset).post(reset))
         .route("/bramble/board/shutdown", post(shut_down))
         .route("/bramble/board/wifi", put(set_wifi))
+        .route("/bramble/board/clock", put(set_clock))
         .route("/bramble/board/last-known", get(last_known))
         .merge(disks::routes())
         .merge(files::routes())
@@ -116,6 +118,13 @@ async fn set_wifi(
     JsonBody(wifi): JsonBody<WifiSettings>,
 ) -> Result<StatusCode, HttpError> {
     state.backend.set_wifi(wifi).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn set_clock(State(state): State<ApiState>, query: httpd::Query) -> Result<StatusCode, HttpError> {
+    let text = query.text_or_empty("time");
+    let invalid = |_| Error::Invalid(format!("invalid time {text:?}: expected one like 2027-01-04T18:00:00Z"));
+    state.backend.set_clock(text.parse().map_err(invalid)?).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

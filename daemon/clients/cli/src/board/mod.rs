@@ -1,9 +1,13 @@
 //! `bramble board`: the boards themselves.
 
+mod clock;
+mod adopt;
 mod departure;
 mod list;
+mod move_system;
 mod power;
 mod reset;
+mod settings;
 
 use crate::no_quorum;
 use crate::options::{Noun, Output};
@@ -17,9 +21,12 @@ use model::{Node, NodeState};
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   bramble board                          list the boards
+  bramble board adopt home-4             take in a board that asks to join
+  bramble board settings                 SSH keys, Wi-Fi, overlays and more, for all boards or one
   bramble board identify home-2          its green light blinks
   bramble board restart home-2
   bramble board rename home-2 cellar
+  bramble board move-system home-2 sda   from its card to an SSD, or to a new card
   bramble board replace home-3           its card has died: bring its apps back from their backups
   bramble board replace home-3 home-4    home-4 takes its place
   bramble board retire home-1            move everything off, and switch it off for good
@@ -33,6 +40,12 @@ pub enum Command {
     #[command(visible_alias = "list")]
     #[command(after_help = "Example:\n  bramble board ls")]
     Ls(Output),
+    /// Take in a new board that asks to join.
+    #[command(after_help = adopt::EXAMPLES)]
+    Adopt(adopt::Adopt),
+    /// Show or change the boards' settings: SSH keys, Wi-Fi, addresses, overlays and more.
+    #[command(after_help = settings::EXAMPLES)]
+    Settings(settings::Settings),
     /// Let a board's green light blink for 30 seconds.
     #[command(after_help = "Example:\n  bramble board identify home-2")]
     Identify(One),
@@ -46,6 +59,9 @@ pub enum Command {
     /// Give a board another name. Its apps and backups stay as they are.
     #[command(after_help = "Example:\n  bramble board rename home-2 cellar")]
     Rename(Rename),
+    /// Move a board's system and data to an SSD, or to a new card in a USB reader.
+    #[command(after_help = move_system::EXAMPLES)]
+    MoveSystem(move_system::MoveSystem),
     /// Give a board's apps to another board: from their backups, if the board is dead.
     #[command(after_help = departure::REPLACE_EXAMPLES)]
     Replace(departure::Replace),
@@ -55,6 +71,9 @@ pub enum Command {
     /// Erase a board's volumes, containers, images and membership.
     #[command(after_help = reset::EXAMPLES)]
     Reset(reset::Reset),
+    /// Set the clocks of boards that reach no time server.
+    #[command(after_help = clock::EXAMPLES)]
+    SetClock(clock::SetClock),
     /// Let a board give up containerd's damaged state, although that costs what bramble status names.
     #[command(after_help = "Example:\n  bramble board repair home-2")]
     Repair(Repair),
@@ -94,13 +113,17 @@ pub(crate) async fn run(noun: Noun<Command>) -> anyhow::Result<()> {
     let api_client = &socket.client()?;
     match command {
         Command::Ls(output) => list::run(api_client, output).await,
+        Command::Adopt(asked) => Box::pin(adopt::run(api_client, asked)).await,
+        Command::Settings(asked) => Box::pin(settings::run(api_client, asked)).await,
         Command::Identify(one) => identify(api_client, one).await,
         Command::Restart(asked) => Box::pin(power::run(api_client, &asked, BoardAction::Restart)).await,
         Command::Off(asked) => Box::pin(power::run(api_client, &asked, BoardAction::SwitchOff)).await,
         Command::Rename(asked) => Box::pin(rename(api_client, asked)).await,
+        Command::MoveSystem(asked) => Box::pin(move_system::run(api_client, asked)).await,
         Command::Replace(replace) => Box::pin(departure::replace(api_client, replace)).await,
         Command::Retire(retire) => Box::pin(departure::retire(api_client, retire)).await,
         Command::Reset(reset) => Box::pin(reset::run(api_client, reset)).await,
+        Command::SetClock(asked) => clock::run(api_client, asked).await,
         Command::Repair(asked) => repair(api_client, asked).await,
     }
 }

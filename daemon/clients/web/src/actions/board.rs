@@ -33,6 +33,13 @@ pub(super) async fn on_board(context: &Context, id: &str, form: &Fields) -> Resu
             let spec = BoardAction::Rename(form.required("name")?.to_owned()).on(&id.into());
             return operation::start(context, spec).await.map_err(at("name"));
         }
+        "move-system" => {
+            let disk = management::SystemDisk {
+                device: form.required("device")?.to_owned(),
+                consent: form.text("consent").to_owned(),
+            };
+            return Ok(operation::start(context, BoardAction::MoveSystem(disk).on(&id.into())).await?);
+        }
         "leave" => {
             let spec = serde_json::from_str(form.raw("operation")).ok();
             let spec = spec
@@ -96,6 +103,9 @@ async fn set_availability(engine: &ApiClient, path: &str, availability: Availabi
 pub(super) async fn on_cluster(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     match form.act() {
         "join-key" | "card" => new_board::download(context, form).await,
+        "adopt" => new_board::adopt(context, form).await,
+        "blink-code" => new_board::blink_code(context, form).await,
+        act if act.starts_with("settings-") => super::board_settings::act(context, form).await,
         "shut-down" => shut_down(context).await,
         "cluster-name" => super::settings::rename_cluster(context, form).await,
         "time-zone" => {
@@ -111,6 +121,10 @@ pub(super) async fn on_cluster(context: &Context, form: &Fields) -> Result<Reply
                 })
                 .await?;
             Ok("The time zone is saved.".into())
+        }
+        "set-clock" => {
+            context.engine.call(api::set_clock(form.text("now"))).await?;
+            Ok("The clock is set. The other boards follow within seconds.".into())
         }
         "take-over" => {
             context

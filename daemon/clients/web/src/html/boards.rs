@@ -44,8 +44,13 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], rest: &[&str]) -> Option<
         ["add"] => new_board::place(view),
         ["takeover"] if view.is_admin() => takeover(view),
         ["usage"] => usage::place(view),
+        ["settings"] => super::board_settings::place(view, None),
+        [id, "settings"] => super::board_settings::place(view, Some(node(id)?)),
         [id] => board(view, apps, node(id)?, Period::Day),
         [id, "leave", rest @ ..] if view.is_admin() => departure::place(view, node(id)?, rest),
+        [id, "move-system", rest @ ..] if view.is_admin() => {
+            super::system_move::place(view, node(id)?, rest.first().copied())
+        }
         [id, "reset"] if view.is_admin() => departure::reset(view, node(id)?),
         [id, period] => board(view, apps, node(id)?, period.parse().ok()?),
         _ => return None,
@@ -69,6 +74,7 @@ fn list(view: &View<'_>, apps: &[App<'_>], period: Period) -> Markup {
     let buttons = html! {
         div.buttons {
             @if view.is_admin() && view.state.has_images() { a.button href="#/boards/update" { "Check for updates" } }
+            @if view.state.has_images() { a.button href="#/boards/settings" { "Settings of all boards" } }
             a.button href="#/boards/usage" { "Usage" }
             a.button href="#/boards/add" { "Add a board" }
         }
@@ -78,6 +84,7 @@ fn list(view: &View<'_>, apps: &[App<'_>], period: Period) -> Markup {
         @if view.state.silence.is_some() { (super::no_quorum::note(view)) } @else {
             (computer::picture(view, apps, &view.call(api::apps(None)).unwrap_or_default(), &usage::current(view)))
         }
+        @if view.state.silence.is_none() { (super::arrivals::panel(view)) }
         (conditions::section(view, "attention", true, &|condition| condition.subject.kind == SubjectKind::Board))
         @if let Some(history) = &history {
             (graph::periods(&["boards", "past"], period))
@@ -108,6 +115,10 @@ fn of_all_boards(view: &View<'_>) -> Markup {
     let target = Target("/act/boards", &[]);
     html! {
         (time_zone(view, target).unwrap_or_else(|note| note))
+        (fold("clock", "Set the clocks …", target.fields("clock-form", html! {
+            p { "Boards that reach no time server take the time of this device. Check that its clock is right." }
+            input type="hidden" name="now";
+        }, ("set-clock", "Set the clocks"))))
         (target.confirm("shut-down", OFF, ("shut-down", "Shut down all boards")))
     }
 }
@@ -191,7 +202,8 @@ fn actions(view: &View<'_>, node: &Node, board: &Board) -> Markup {
 
     html! {
         @if !is_lost { (target.buttons("blink", &[("blink", "Blink its light")])) }
-        @if !is_lost && node.runs_image() { (fold("wifi", "Wi-Fi …", target.fields("wifi-form", wifi(), ("wifi", "Save")))) }
+        @if node.runs_image() { div.buttons { a.button href=(link(&["boards", node.id.as_str(), "settings"])) { "SSH keys, network and hardware …" } } }
+        @if !is_lost && node.runs_image() { (fold("wifi", "Wi-Fi for its next start …", target.fields("wifi-form", wifi(), ("wifi", "Save")))) }
         @if node.spec.availability == Availability::Active {
             (target.confirm("drain", DRAINED, ("drain", "Move its services away")))
         } @else if !node.description.witness {
@@ -205,6 +217,7 @@ fn actions(view: &View<'_>, node: &Node, board: &Board) -> Markup {
             (target.confirm("restart", RESTARTED, ("restart", &format!("Restart {}", board.name))))
             @if node.runs_image() { (target.confirm("switch-off", SWITCHED_OFF, ("switch-off", &format!("Switch {} off", board.name)))) }
             div.buttons {
+                @if node.runs_image() { a.button href=(super::system_move::address(node.id.as_str())) { "Move to an SSD or a new card …" } }
                 a.button href=(departure::address(node.id.as_str())) { "Retire or replace …" }
                 a.button href=(link(&["boards", node.id.as_str(), "reset"])) { "Reset …" }
             }
@@ -214,7 +227,7 @@ fn actions(view: &View<'_>, node: &Node, board: &Board) -> Markup {
 
 fn wifi() -> Markup {
     html! {
-        p { "The board joins this network at its next restart. If it has no cable and the password is wrong, correct bramble.toml on its card." }
+        p { "This goes onto the card untried, as for a network that is not here yet. The board joins it at its next restart. If it has no cable and the password is wrong, correct bramble.toml on its card." }
         (input("Network", "ssid").required())
         (input("Its password", "passphrase").kind("password"))
         (input("Country", "country").example("DE").hint("Two letters. Leave it empty to keep the card's."))

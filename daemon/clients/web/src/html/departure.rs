@@ -163,7 +163,7 @@ pub(super) fn reset(view: &View<'_>, node: &Node) -> Markup {
     }
 }
 
-fn list(view: &View<'_>, title: &str, lines: &[Notice]) -> Markup {
+pub(super) fn list(view: &View<'_>, title: &str, lines: &[Notice]) -> Markup {
     html! {
         @if !lines.is_empty() {
             div {

@@ -114,6 +114,8 @@ fn boards_of_step(draft: &Draft<'_>, operation: &Operation) -> Vec<NodeId> {
         // A system update restarts boards itself, and waits as long as its user has said.
         Action::System(_) => return Vec::new(),
         // These steps take their board away.
+        Action::Settings(management::SettingsStep::Try { .. }) => return Vec::new(),
+        Action::MoveSystem(management::SystemMoveStep::Restart) => return Vec::new(),
         Action::Board(step) if *step != management::BoardStep::ListImages => return Vec::new(),
         Action::Backup(BackupStep::Check { place, .. } | BackupStep::Relocate { place, .. }) => Some(*place),
         Action::Backup(_) => Some(operation.spec.backup_place()),

@@ -3,7 +3,7 @@
 use super::home::{Home, SERVICES};
 use super::is_replicated;
 use crate::simulated::node_id;
-use management::{AppWish, BoardAction, Departure, DeparturePlan};
+use management::{AppWish, BoardAction, Departure, DeparturePlan, OperationSpec, SystemDisk};
 use model::{NodeState, OperationId};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
@@ -114,4 +114,40 @@ pub fn rename(home: &mut Home, _: &mut StdRng) {
         home.pass(5);
         assert_eq!(tasks(home), before);
     }
+}
+
+/// Gives a board Bramble's image, and returns the move of its system.
+pub fn system_move(home: &mut Home, board: usize) -> OperationSpec {
+    home.simulated.edit_node(board, |node| {
+        let labels = node.description.engine.labels.get_or_insert_default();
+        labels
+            .entry(model::SYSTEM_LABEL.into())
+            .or_insert_with(|| "1".into());
+    });
+    let disk = SystemDisk {
+        device: "sda".to_owned(),
+        consent: "code".to_owned(),
+    };
+    BoardAction::MoveSystem(disk).on(&node_id(board))
+}
+
+/// The board takes tasks again afterwards, however the move ends.
+pub fn move_system(home: &mut Home, rng: &mut StdRng) {
+    home.pass(15);
+    let number = home.boards()[0];
+    let (board, spec) = (node_id(number), system_move(home, number));
+    let availability = |home: &Home| home.simulated.view.node(&board).unwrap().spec.availability;
+    let before = availability(home);
+
+    let id = home.start(&spec).unwrap();
+    home.pass(rng.random_range(0..6));
+    match rng.random_range(0..3) {
+        0 => home.simulated.new_leader(),
+        1 => drop(home.cancel(&id)),
+        _ => {}
+    }
+    if let Err(error) = follow(home, &id) {
+        assert!(error.starts_with("cancelled"), "{error}");
+    }
+    assert_eq!(availability(home), before);
 }

@@ -7,6 +7,7 @@
 //!
 //! [`concurrent`] has an owner who does not wait, and [`room`] has crowded boards and sleep. `OWNER_SEEDS=100..200` runs other seeds.
 
+pub mod board_settings;
 pub mod boards;
 mod concurrent;
 pub mod home;
@@ -35,7 +36,7 @@ const STEPS_PER_SEED: usize = 10;
 
 type Step = fn(&mut Home, &mut StdRng);
 
-const STEPS: [(&str, Step); 26] = [
+const STEPS: [(&str, Step); 28] = [
     ("edit, and roll back", edit),
     ("rename a volume", rename),
     ("update", update),
@@ -50,6 +51,8 @@ const STEPS: [(&str, Step); 26] = [
     ("retire a board", boards::retire),
     ("replace a dead board", boards::replace_dead),
     ("rename a board", boards::rename),
+    ("try new settings", board_settings::try_settings),
+    ("move a board's system", boards::move_system),
     ("lose a volume", wrong_data::lose_volume),
     ("go back in time", wrong_data::go_back_in_time),
     ("protect", protect),

@@ -59,6 +59,8 @@ pub struct Disks {
     pub acknowledged: BTreeMap<String, u64>,
     /// The volumes to which no program writes.
     pub unwritten: BTreeSet<String>,
+    /// The boards that have restarted to try settings, in order, with the operations.
+    pub trials: Vec<(usize, OperationId)>,
     /// The last step that each board has performed of each operation.
     performed: BTreeMap<(Option<NodeId>, OperationId), u32>,
 }
@@ -297,6 +299,10 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
             });
         }
         Action::Board(step) => act_on_board(simulated, node, step),
+        Action::MoveSystem(management::SystemMoveStep::Restart) => {
+            act_on_board(simulated, node, &management::BoardStep::Restart);
+        }
+        Action::Settings(step) => return super::settings::act(simulated, id, node, *step),
         Action::StartRehearsal | Action::EndRehearsal | Action::RemoveNodes(_) | Action::RemoveApp(_) => {
             act_as_leader(simulated, id, action)
         }

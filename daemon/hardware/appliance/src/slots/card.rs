@@ -33,6 +33,9 @@ pub fn set_usual(paths: &Paths, slot: Slot) -> Result<(), Error> {
     if is_selected(&read(paths)) {
         return Ok(());
     }
+    if let Some(problem) = crate::system_move::old_disk_problem(paths) {
+        return Err(Error::Refused(problem));
+    }
     let path = paths.autoboot();
     let failed = |source| Error::file("writing", &path)(source);
     // Changes to the card's settings take the same lock, because both remount the partition.

@@ -96,6 +96,9 @@ fn obstacle(paths: &Paths, running: &Running) -> Option<String> {
     let Some(runs) = running.slot else {
         return Some("cannot determine the running slot, so this board cannot be updated".to_owned());
     };
+    if let Some(problem) = crate::system_move::old_disk_problem(paths) {
+        return Some(problem);
+    }
     // The firmware is checked first: one that cannot try a slot may also have started the wrong one, and the message below would mislead.
     if let Err(error) = restart::firmware(paths) {
         return Some(error.to_string());

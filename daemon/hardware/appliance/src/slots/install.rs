@@ -119,6 +119,11 @@ impl Installer {
         }
     }
 
+    /// True while a bundle is received or installed.
+    pub fn is_busy(&self) -> bool {
+        self.turn.try_lock().is_err()
+    }
+
     /// True if the data partition has room for a bundle of this size. Blocks.
     pub fn has_room(&self, size: u64) -> bool {
         receive::room(&self.paths).is_ok_and(|room| size <= room)
@@ -142,6 +147,28 @@ impl Installer {
                     "the idle slot does not have the new system any more".to_owned(),
                 )),
             }
+        })
+        .await
+    }
+
+    /// Runs blocking work that may write the idle slot, while no update does.
+    ///
+    /// # Errors
+    /// [`Error::Busy`] during an update, or while a slot is on trial; otherwise the work's.
+    pub async fn with_idle_slot<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let turn = self.turn.clone().try_lock_owned();
+        let turn = turn.map_err(|_| Error::Busy("the idle slot is being written".to_owned()))?;
+        let paths = self.paths.clone();
+
+        blocking(move || {
+            let _turn = turn;
+            if imaged(&paths)?.running.trial {
+                return Err(Error::Busy("the running slot is still on trial".to_owned()));
+            }
+            work()
         })
         .await
     }

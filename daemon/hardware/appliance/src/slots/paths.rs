@@ -20,7 +20,7 @@ impl Paths {
         Self { root: root.into() }
     }
 
-    fn at(&self, path: &str) -> PathBuf {
+    pub(crate) fn at(&self, path: &str) -> PathBuf {
         self.root.join(path)
     }
 

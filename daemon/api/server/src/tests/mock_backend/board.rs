@@ -80,6 +80,25 @@ impl crate::backend::diagnostics::Diagnostics for MockBackend {
 #[async_trait]
 impl crate::backend::hardware::Hardware for MockBackend {
     fn blink(&self) {}
+    fn arrivals(&self) -> management::adoption::Arrivals {
+        management::adoption::Arrivals::default()
+    }
+    async fn blink_code(&self, _: &str) -> Result<(), Error> {
+        Ok(())
+    }
+    async fn adopt_board(
+        &self,
+        _: &str,
+        _: management::adoption::Adoption,
+    ) -> Result<management::adoption::Adopted, Error> {
+        Ok(management::adoption::Adopted::default())
+    }
+    fn own_code(&self) -> Option<String> {
+        None
+    }
+    async fn plan_system_move(&self, _: &str) -> Result<management::SystemMovePlan, Error> {
+        Ok(management::SystemMovePlan::default())
+    }
     async fn plan_reset(&self) -> management::ResetPlan {
         management::ResetPlan::default()
     }
@@ -87,6 +106,9 @@ impl crate::backend::hardware::Hardware for MockBackend {
         Ok(())
     }
     async fn repair(&self) -> Result<(), Error> {
+        Ok(())
+    }
+    async fn set_clock(&self, _: model::Timestamp) -> Result<(), Error> {
         Ok(())
     }
     async fn set_wifi(&self, _: model::WifiSettings) -> Result<(), Error> {

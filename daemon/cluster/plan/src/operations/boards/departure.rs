@@ -93,7 +93,10 @@ pub(super) fn after_removal(operation: &mut Operation, spec: &BoardChange) -> Re
         BoardAction::Replace(_) => Some(
             "The old card has left the cluster, but may still have its keys. Destroy the card, or run bramble swarm lock-out.",
         ),
-        BoardAction::Restart | BoardAction::SwitchOff | BoardAction::Rename(_) => None,
+        BoardAction::Restart
+        | BoardAction::SwitchOff
+        | BoardAction::Rename(_)
+        | BoardAction::MoveSystem(_) => None,
     };
 
     let ending = ending.ok_or_else(|| "the board was removed from the cluster meanwhile".to_owned())?;

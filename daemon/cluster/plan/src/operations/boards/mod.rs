@@ -3,6 +3,7 @@
 //! ```text
 //!  restart, switch off:  services → told
 //!  rename:               told
+//!  move the system:      data → services → told
 //!  retire:               backups → images → data (moves) → services → quorum → told → removal
 //!  replace:              data (restores) → services → quorum → removal
 //! ```
@@ -18,6 +19,7 @@ mod replacement;
 mod retirement;
 pub(super) mod shutdown;
 mod survey;
+mod system_move;
 
 pub use survey::plan_departure;
 
@@ -46,6 +48,8 @@ pub(super) fn check(draft: &Draft<'_>, spec: &BoardChange) -> Result<Notice, Str
         BoardAction::Rename(new) => {
             rename::check(draft, node, new).map(|()| format!("rename {name} to {new}"))
         }
+        BoardAction::MoveSystem(disk) => system_move::check(draft, node, disk)
+            .map(|()| format!("move the system of {name} to {}", disk.device)),
         BoardAction::Retire(choices) => retirement::survey(draft, node, choices, &[])
             .check()
             .map(|()| format!("retire {name}")),
@@ -163,6 +167,7 @@ pub(super) fn next(
         BoardAction::Restart => power::next(draft, &mut work, true, outcome),
         BoardAction::SwitchOff => power::next(draft, &mut work, false, outcome),
         BoardAction::Rename(name) => rename::next(draft, &mut work, name, outcome),
+        BoardAction::MoveSystem(disk) => system_move::next(draft, &mut work, disk, outcome),
         BoardAction::Retire(choices) => retirement::next(draft, &mut work, choices, outcome),
         BoardAction::Replace(choices) => replacement::next(draft, &mut work, choices, outcome),
     };
@@ -176,6 +181,9 @@ pub(super) fn undo(draft: &mut Draft<'_>, operation: &Operation, spec: &BoardCha
         return Vec::new();
     };
 
+    if matches!(spec.action, BoardAction::MoveSystem(_)) {
+        return system_move::undo(draft, &spec.node);
+    }
     if matches!(spec.action, BoardAction::Restart | BoardAction::SwitchOff) {
         draft.edit_node_spec(&spec.node, NodeSpec::end_update);
     }
@@ -192,6 +200,8 @@ pub(super) fn needed_boards(operation: &Operation, spec: &BoardChange) -> Vec<No
         _ if stage >= Some(BoardStage::Quorum) => Vec::new(),
         BoardAction::Retire(choices) => choices.successor.iter().chain([&spec.node]).cloned().collect(),
         BoardAction::Replace(choices) => Vec::from_iter(choices.successor.clone()),
+        BoardAction::MoveSystem(_) if stage >= Some(BoardStage::Told) => Vec::new(),
+        BoardAction::MoveSystem(_) => vec![spec.node.clone()],
         BoardAction::Restart | BoardAction::SwitchOff | BoardAction::Rename(_) => Vec::new(),
     }
 }
@@ -209,7 +219,7 @@ pub(crate) fn leaving_node<'d>(draft: &'d Draft<'_>) -> Option<&'d NodeId> {
 }
 
 /// The tasks that still may run on a board.
-fn live_tasks<'d>(draft: &'d Draft<'_>, node: &'d NodeId) -> impl Iterator<Item = &'d Arc<Task>> {
+pub(super) fn live_tasks<'d>(draft: &'d Draft<'_>, node: &'d NodeId) -> impl Iterator<Item = &'d Arc<Task>> {
     let is_live =
         |task: &&Arc<Task>| task.status.state >= TaskState::Assigned && !task.status.state.is_final();
     draft.tasks_on(node).filter(is_live)

@@ -36,6 +36,18 @@ pub(super) fn check_off(draft: &Draft<'_>, node: &Node) -> Result<(), String> {
     }
 }
 
+/// True while a drained board's services may still stop or move.
+pub(super) fn awaits_drain(draft: &mut Draft<'_>, work: &Work<'_>) -> bool {
+    let node = &work.node;
+    // Without containerd no task can stop, and the restart may be what mends that.
+    let is_busy = draft.ailment(&node.id) != Some(Ailment::Containerd)
+        && live_tasks(draft, &node.id).any(|task| !task.is_standalone());
+
+    let end = draft.deadline(work.operation.phase_start(), DRAIN_LIMIT);
+    let end = end.filter(|_| is_busy && node.status.state != NodeState::Down);
+    end.inspect(|end| draft.wake(*end)).is_some()
+}
+
 pub(super) fn next(
     draft: &mut Draft<'_>,
     work: &mut Work<'_>,
@@ -53,16 +65,8 @@ pub(super) fn next(
             draft.edit_node_spec(&node.id, NodeSpec::begin_update);
             Ok(work.begin(BoardStage::Services, Phase::Draining, None))
         }
+        BoardStage::Services if awaits_drain(draft, work) => Ok(Next::Wait),
         BoardStage::Services => {
-            // Without containerd no task can stop, and the restart may be what mends that.
-            let is_busy = draft.ailment(&node.id) != Some(Ailment::Containerd)
-                && live_tasks(draft, &node.id).any(|task| !task.is_standalone());
-            let end = draft.deadline(work.operation.phase_start(), DRAIN_LIMIT);
-            if let Some(end) = end.filter(|_| is_busy && node.status.state != NodeState::Down) {
-                draft.wake(end);
-                return Ok(Next::Wait);
-            }
-
             work.progress.start.clone_from(&node.membership.start);
             let step = Step::on(&node.id, Action::Board(step));
             Ok(work.begin(BoardStage::Told, phase, Some(step)))
