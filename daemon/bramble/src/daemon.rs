@@ -10,6 +10,7 @@
 mod api_socket;
 mod engine;
 mod loops;
+mod new_password;
 mod servers;
 mod signals;
 mod web_page;

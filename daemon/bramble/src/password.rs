@@ -25,7 +25,8 @@ Examples:
 
 The page is at http://CLUSTER.local:2378, and on that port of every board. Sign in only there: port 80 may
 belong to a service. The admin password gives full access. The view role is read-only, and the deploy role
-can also start and change services. Changing a password signs out everyone who used the old password.";
+can also start and change services. Changing a password signs out everyone who used the old password.
+Until the admin password is changed, the password from Raspberry Pi Imager opens a new cluster's page too.";
 
 /// `bramble password`
 #[derive(Args)]
@@ -177,7 +178,7 @@ async fn renew(api_client: &ApiClient, setting: &Setting<String>) -> anyhow::Res
 }
 
 /// Sets a password chosen by the user for a role, or without a role for routes. No two of them may share a password.
-async fn choose(
+pub(crate) async fn choose(
     api_client: &ApiClient,
     role: Option<AccessRole>,
     password: &Hidden<String>,

@@ -24,6 +24,8 @@ pub enum Input {
     Session,
     /// The leader's settings for alerts without a leader.
     AlertFallback,
+    /// The leader's SSH keys and time servers for this board.
+    BoardSettings,
     /// The board's disks.
     Disks,
     /// The disks' volumes have been linked.
@@ -38,6 +40,10 @@ pub enum Input {
     HungContainers,
     /// The fault of containerd, and the images that are damaged.
     EngineFaults,
+    /// The time that the leader advises.
+    ClockAdvice,
+    /// A container has got devices.
+    GivenDevices,
     /// The hardware watchdog's status.
     Watchdog,
     /// On a manager, the store.
@@ -145,6 +151,9 @@ fn subscribe(backend: &Backend, manager: Option<&Manager>, inputs: &[Input]) -> 
             Input::AlertFallback => changes_of(node.session_state.clone(), |session| {
                 session.alert_fallback.clone()
             }),
+            Input::BoardSettings => changes_of(node.session_state.clone(), |session| {
+                session.board_settings.clone()
+            }),
             Input::Disks => changes(backend.disks.changes()),
             Input::DiskLinks => changes(backend.disk_conflicts.subscribe()),
             Input::LeftVolumes => {
@@ -177,6 +186,8 @@ fn subscribe(backend: &Backend, manager: Option<&Manager>, inputs: &[Input]) -> 
                 )
                 .boxed()
             }
+            Input::ClockAdvice => changes(node.clock_sync.advice.subscribe()),
+            Input::GivenDevices => changes(backend.runtime.given_devices().changes()),
             Input::Watchdog => changes(backend.watchdog.subscribe()),
             Input::Store => changes(manager?.store().watch()),
             Input::AlertSettings => changes_of(manager?.store().watch(), |view| {

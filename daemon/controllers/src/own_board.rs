@@ -121,6 +121,8 @@ impl OwnBoard {
         self.leave().await?;
         let state = self.node.config.state_dir.clone();
         run_blocking(move || erase::keys(&state)).await??;
+        let root = self.node.config.board_root.clone();
+        run_blocking(move || appliance::from_cluster::forget(&root)).await??;
 
         match self.runs_image().await {
             true => self.ask_system(restart::power_off).await,
@@ -270,7 +272,7 @@ impl OwnBoard {
     }
 }
 
-fn later(what: &'static str, work: impl Future<Output = anyhow::Result<()>> + Send + 'static) {
+pub(crate) fn later(what: &'static str, work: impl Future<Output = anyhow::Result<()>> + Send + 'static) {
     tracing::info!(what, "acting on a user's request");
     tokio::spawn(async move {
         tokio::time::sleep(DELAY).await;
@@ -281,6 +283,6 @@ fn later(what: &'static str, work: impl Future<Output = anyhow::Result<()>> + Se
 }
 
 /// Containers keep running meanwhile.
-fn restart_daemon() -> anyhow::Result<()> {
+pub(crate) fn restart_daemon() -> anyhow::Result<()> {
     Ok(kill(nix::unistd::getpid(), Signal::SIGUSR1)?)
 }

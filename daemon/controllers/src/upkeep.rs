@@ -1,6 +1,8 @@
 //! Loops that a board runs without a request. Each waits for the inputs that the daemon's list of loops gives it.
 
 pub mod app_stores;
+pub mod clock;
+pub mod board_settings;
 pub mod cluster_events;
 pub mod conditions;
 pub mod data_disks;
@@ -18,6 +20,7 @@ pub mod name_servers;
 pub mod records;
 pub mod releases;
 pub mod remote;
+pub mod reset_devices;
 pub mod room;
 pub mod route_names;
 pub mod sign_in;

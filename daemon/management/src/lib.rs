@@ -7,6 +7,7 @@
 //! This crate must not know clocks, sockets or logs.
 #![deny(missing_docs)]
 
+pub mod adoption;
 pub mod api;
 mod app;
 mod app_sleep;

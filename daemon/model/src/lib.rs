@@ -22,6 +22,7 @@
 //! | `ReplicatedVolume::copies`, `::writer`, `::epoch` … | the leader's plan; that a copy is outdated: also the leader, for the writer |
 //! | `LocalVolume` | the leader's plan, from inventories and tasks; which copy counts: also the user, through `controlapi` |
 //! | `Alerting::log` | the leader's alerts; its list of targets: also `controlapi`, with the spec |
+//! | `BoardSettings` | the user, through `controlapi`; the commit of a proposal, `failures`, and the exceptions of removed nodes: the leader's plan |
 //! | `RemoteAccess` | the user, through `controlapi`; its `record` and the devices' last contacts: the leader's loops |
 //! | `Certificate`, `HttpsSettings::authority`, `::account` | the leader's `certificates`; requests for a replacement: the user, through `controlapi` |
 //!
@@ -30,6 +31,7 @@
 
 mod backoff;
 mod backups;
+pub mod board_settings;
 mod containers;
 pub mod errdefs;
 mod formats;
@@ -134,7 +136,7 @@ pub use security::hidden::Hidden;
 pub use security::key_rotation::{JoinKeyUpdate, KeyStatus, NodeKeyStatus, ReplacedJoinKey};
 pub use security::redact::Redactor;
 pub use security::trust::TrustedWorkers;
-pub use security::{access, hidden, password, trust};
+pub use security::{access, hidden, imager_password, password, trust};
 
 pub use monitoring::board::{
     Ailment, BoardReport, BoardSeen, BoardState, BoardSystem, BoardTasks, Unfit, WifiSettings,

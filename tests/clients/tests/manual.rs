@@ -1,7 +1,7 @@
 //! The commands in the manual work.
 //!
-//! All `sh` blocks of the guides and the reference run on one cluster, in the order of the manual's index; the tutorial and
-//! the guide to PostgreSQL have clusters of their own. A comment before a block changes that:
+//! All `sh` blocks of the guides and the reference run on one cluster, in the order of the manual's index; the guide to
+//! PostgreSQL has a cluster of its own. A comment before a block changes that:
 //!
 //! | comment | the block |
 //! |---|---|
@@ -27,38 +27,12 @@ use options::OptionChecker;
 const LAST_PAGE: &str = "guide/access";
 /// Boards of the lab share this machine's disks, so a forgotten marker must not run `mkfs` or `reboot`.
 const RUNNABLE: [&str; 5] = ["docker", "bramble", "curl", "sed", "tar"];
-/// The tutorial's server for alerts, on the lab's switch.
-const NTFY: &str = "10.9.0.1:8080";
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
 fn commands_in_the_manual_work() -> Result<()> {
     let items = read_pages(guides_and_reference()?)?;
     type_all(&Terminal::new(&Lab::up("manual", 3)?)?, &items)
-}
-
-#[test]
-fn the_tutorial_ends_with_a_restored_page_and_an_alert() -> Result<()> {
-    // The index begins with the tutorial.
-    let mut pages = manual_page::links(&read("README.md")?);
-    pages.truncate(1);
-    let items = read_pages(pages)?;
-    let lab = Lab::up("tutorial", 3)?;
-    let ntfy = lab.on_switch(|| Ok(TcpListener::bind(NTFY)?))?;
-    // `tests/e2e/tests/alerts.rs` has the real server.
-    let received = thread::spawn(move || {
-        let mut request = BufReader::new(ntfy.accept()?.0);
-        let mut line = String::new();
-        request.read_line(&mut line)?;
-        request
-            .get_mut()
-            .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")?;
-        io::copy(&mut request, &mut io::sink()).map(|_| line)
-    });
-    type_all(&Terminal::new(&lab)?, &items)?;
-    let line = received.join().ok().context("the server panicked")??;
-    ensure!(line.starts_with("POST /LONG-TOPIC?"), "{line}");
-    Ok(())
 }
 
 /// Checks all commands, and then runs those that are to run.

@@ -59,6 +59,22 @@ const SYSTEMCTL: &str = r#"#!/bin/sh
 echo "$@" >"$(dirname "$0")/../../$file"
 "#;
 
+/// A slot's boot partition is the folder `slots/A.boot` or `slots/B.boot`.
+const BOOT_SLOT: &str = r#"#!/bin/sh
+cd "$(dirname "$0")/../../.."
+case $(tail -c 1 proc/device-tree/chosen/bootloader/partition | od -An -tu1) in
+    *2) running=slots/A idle=slots/B ;;
+    *) running=slots/B idle=slots/A ;;
+esac
+case $1 in
+read) cat "$running.boot/$2" || exit 3 ;;
+copy) cp $running $idle && rm -rf $idle.boot && cp -r $running.boot $idle.boot && cp "$2"/* $idle.boot ;;
+esac
+"#;
+
+/// A line of `config.txt` with which no slot starts.
+pub const TOO_FAST: &str = "arm_freq=9000";
+
 /// A version whose system does not start.
 pub const BROKEN: &str = "broken";
 
@@ -130,7 +146,46 @@ impl<'a> Appliance<'a> {
         ] {
             self.write(&path, &text, 0o644)?;
         }
+
+        if self.card().exists() {
+            let command_line = self.read(&format!("slots/{slot}.boot/cmdline.txt"))?;
+            self.write("proc/cmdline", command_line.as_bytes(), 0o644)?;
+            let mut setup = std::process::Command::new(lab::cargo::daemon_binary());
+            lab::run(setup.args(["setup", "--root"]).arg(&self.root)).ok()?;
+        }
         Ok(())
+    }
+
+    /// The `bramble.toml` that `bramble setup` reads. The daemon has the lab's.
+    pub fn card(&self) -> PathBuf {
+        self.root.join("boot/firmware/bramble.toml")
+    }
+
+    /// Gives a board, which has not started yet, boot partitions and a card with this text. `bramble setup` then runs at each start.
+    ///
+    /// # Errors
+    /// If its files can't be made.
+    pub fn add_card(&self, text: &str) -> Result<()> {
+        for (path, text, mode) in [
+            ("boot/firmware/bramble.toml", text, 0o644),
+            ("usr/lib/bramble/boot-slot", BOOT_SLOT, 0o755),
+            ("slots/A.boot/config.txt", "arm_64bit=1\n", 0o644),
+            ("slots/A.boot/cmdline.txt", "console=ttyS0,115200 quiet\n", 0o644),
+            ("slots/A.boot/overlays/rpi-poe.dtbo", "poe_fan_temp0\0", 0o644),
+        ] {
+            self.write(path, text.as_bytes(), mode)?;
+        }
+        self.start_slot("A", false, 0)
+    }
+
+    /// Cuts the power, if the board has any, and connects it again.
+    ///
+    /// # Errors
+    /// As [`Self::firmware`].
+    pub fn power_cycle(&mut self) -> Result<()> {
+        self.write("dev/virtio-ports/org.bramble.firmware", b"", 0o644)?;
+        self.write("restart", b"", 0o644)?;
+        self.firmware().map(drop)
     }
 
     /// Plays the firmware, if the board asked for a restart: true then.
@@ -158,13 +213,18 @@ impl<'a> Appliance<'a> {
             |slot: &str| Ok::<_, anyhow::Error>(self.read(&format!("slots/{slot}"))?.trim() != BROKEN);
         // A system that does not start is left by the watchdog's reset, which knows no tries.
         let trial = tries && starts(other)?;
+        let is_too_fast = self
+            .read(&format!("slots/{other}.boot/cluster.txt"))
+            .is_ok_and(|lines| lines.contains(TOO_FAST));
+        let trial = trial && !is_too_fast;
         self.start_slot(if trial { other } else { usual }, trial, start)?;
         fs::write(self.root.join("dev/virtio-ports/org.bramble.firmware"), "")?;
         fs::remove_file(self.root.join("restart"))?;
         self.board.start()?;
-        if trial {
+        if trial || self.card().exists() {
             let socket = self.board.socket();
-            let line = format!("confirm --steady 1 --within 60 --api {}", socket.display());
+            let within = if self.card().exists() { 30 } else { 60 };
+            let line = format!("confirm --steady 1 --within {within} --api {}", socket.display());
             self.confirming = Some(
                 self.bramble(&line)?
                     .stdout(Stdio::null())

@@ -54,6 +54,8 @@ pub struct Browser {
     complaints: Vec<String>,
     /// Clicks so far, without those into fields.
     pub clicks: usize,
+    /// For a page to get somewhere.
+    timeout: Duration,
     profile: TempDir,
 }
 
@@ -63,7 +65,7 @@ impl Browser {
     /// # Errors
     /// If there is no browser, or it does not start.
     pub fn open(lab: &Lab) -> Result<Self> {
-        Self::start(lab, tempfile::tempdir()?, &[])
+        Self::start(Some(lab), tempfile::tempdir()?, &[])
     }
 
     /// Starts it with these authorities installed, as a user would install them. `hosts` are rules such as `MAP photos.local 10.9.0.11`.
@@ -84,19 +86,31 @@ impl Browser {
             )?;
         }
         Self::start(
-            lab,
+            Some(lab),
             profile,
             &["--no-proxy-server", &format!("--host-resolver-rules={hosts}")],
         )
     }
 
-    fn start(lab: &Lab, profile: TempDir, arguments: &[&str]) -> Result<Self> {
+    /// Starts it for QEMU's machines, whose ports are forwarded from this machine's loopback. `hosts` are as for [`Browser::trusting`].
+    /// Other names don't resolve.
+    ///
+    /// # Errors
+    /// As [`Browser::open`].
+    pub fn for_machines(hosts: &str) -> Result<Self> {
+        let rules = format!("--host-resolver-rules={hosts}, MAP * ~NOTFOUND");
+        let mut browser = Self::start(None, tempfile::tempdir()?, &["--no-proxy-server", &rules])?;
+        browser.timeout = TIMEOUT * 5;
+        Ok(browser)
+    }
+
+    fn start(lab: Option<&Lab>, profile: TempDir, arguments: &[&str]) -> Result<Self> {
         lab::setup::browser()?;
         let fonts = profile.path().join(".config/fontconfig");
         fs::create_dir_all(&fonts)?;
         fs::write(fonts.join("fonts.conf"), FONTS)?;
         let mut child = Command::new("nsenter")
-            .arg(format!("--net={}", lab.switch().display()))
+            .args(lab.map(|lab| format!("--net={}", lab.switch().display())))
             .args(["sh", "-c", WITH_PIPES, "chromium"])
             .arg(format!("--user-data-dir={}", profile.path().display()))
             .args(arguments)
@@ -139,6 +153,7 @@ impl Browser {
             session: None,
             complaints: Vec::new(),
             clicks: 0,
+            timeout: TIMEOUT,
             profile,
         };
         browser.attach()?;
@@ -257,7 +272,7 @@ impl Browser {
     /// # Errors
     /// If that does not come to be; with the page's text.
     pub fn until(&mut self, expression: &str) -> Result<()> {
-        let waited = wait_for(expression, TIMEOUT, || {
+        let waited = wait_for(expression, self.timeout, || {
             Ok((self.value(expression)? == true).then_some(()))
         });
         waited.map_err(|error| self.with_text(error))
@@ -336,7 +351,7 @@ impl Browser {
              document.addEventListener('click', note, {{ capture: true, once: true }}); setTimeout(done, 10000, false); }}); \
              return place; }})()"
         );
-        let clicked = wait_for(&format!("a click at {selector}"), TIMEOUT, || {
+        let clicked = wait_for(&format!("a click at {selector}"), self.timeout, || {
             let place = self.value(&aim)?;
             if place.is_null() {
                 return Ok(None);

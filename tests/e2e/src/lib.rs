@@ -7,6 +7,7 @@ pub mod browser;
 pub mod mdns;
 pub mod node_call_table;
 pub mod page;
+pub mod tutorial;
 pub mod web;
 
 pub use lab::ask::*;

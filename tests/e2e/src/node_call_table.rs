@@ -13,7 +13,7 @@ pub const CALLERS: [&str; 6] = [
 /// The answers to an empty message, of the leader and of a worker, which is its standby.
 ///
 /// `+` past the guard, `D` permission denied, `U` unauthenticated, `R` removed, `-` this node is no manager
-pub const TABLE: [(&str, &str, &str); 20] = [
+pub const TABLE: [(&str, &str, &str); 24] = [
     ("Raft/Call", "+DDDRU", "+DDDRU"),
     ("Sessions/Open", "++++RU", "----RU"),
     ("Sessions/Adopt", "++++RU", "------"),
@@ -24,6 +24,11 @@ pub const TABLE: [(&str, &str, &str); 20] = [
     ("Membership/Compare", "DDDDRU", "DDDDRU"),
     ("Membership/Version", "++++++", "++++++"),
     ("Discovery/Introduce", "++++R+", "++++R+"),
+    // Any caller may ask, and a member answers that it is in use.
+    ("Adoption/Greet", "++++++", "++++++"),
+    ("Adoption/ShowCode", "++++++", "++++++"),
+    ("Adoption/Pair", "++++++", "++++++"),
+    ("Adoption/Adopt", "DDDDRD", "DDDDRD"),
     ("Door/Pass", "++DDRU", "+---RU"),
     ("Door/Ready", "++DDRU", "----RU"),
     ("Images/Find", "++++RU", "++++RU"),

@@ -108,7 +108,7 @@ fn without_number(board: &Board) -> Result<String> {
 }
 
 /// Has `bramble setup` make a board's card of what Imager leaves. Nobody says how many boards there are.
-fn write_by_imager(board: &Board, password: &str) -> Result<()> {
+pub fn write_by_imager(board: &Board, password: &str) -> Result<()> {
     let root = tempfile::tempdir()?;
     let folder = root.path().join("boot/firmware");
     let (card, preseed) = (folder.join("bramble.toml"), folder.join("rpi-preseed.toml"));

@@ -3,6 +3,7 @@
 //! All files are one program: for each of their own, tests would begin later.
 
 mod addresses;
+mod adoption;
 mod alerts;
 mod any_board;
 mod app_data;
@@ -19,6 +20,7 @@ mod board;
 mod board_changes;
 mod board_memory;
 mod board_order;
+mod board_settings;
 mod card;
 mod cards;
 mod certificates;
@@ -87,6 +89,7 @@ mod page_bad_days;
 mod page_buttons;
 mod page_files;
 mod page_first_minutes;
+mod page_first_steps;
 mod page_hardware;
 mod page_household;
 mod page_icons;

@@ -59,7 +59,7 @@ const TASKS: [(&str, usize, Task); 20] = [
     ("get alerts, by ntfy and by a webhook", 5, get_alerts),
     ("see last night's events", 1, see_events),
     ("free disk space", 3, free_space),
-    ("add a board", 3, add_a_board),
+    ("add a board by a file on its card", 4, add_a_board),
 ];
 
 #[test]
@@ -394,6 +394,7 @@ fn add_a_board(owner: &mut Owner<'_>) -> Result<()> {
     follow(browser, "/boards")?;
     follow(browser, "/boards/add")?;
     audit(browser, "add-a-board")?;
+    browser.click("#by-file > summary")?;
     let settings = page::download(browser, "[value=card]", "hostname = \"page-tasks-4\"")?;
     // Of its own card, the board keeps only what ties it to the lab.
     let new = owner.lab.board(4);

@@ -50,7 +50,7 @@ fn is_the_same_in_utf16(text: &str, card: &Card) {
 }
 
 fn secrets_can_be_removed(text: &str, card: &Card) {
-    for secret in [CardSecret::JoinKey, CardSecret::Passphrase] {
+    for secret in [CardSecret::JoinKey, CardSecret::NewPassword, CardSecret::Passphrase] {
         let left = match card::remove_secret(text, secret, "kept") {
             WithoutSecret::Same => card.clone(),
             WithoutSecret::Text(left) => card::read(&left).card,
@@ -58,6 +58,7 @@ fn secrets_can_be_removed(text: &str, card: &Card) {
         };
         let value = match secret {
             CardSecret::JoinKey => left.join_key,
+            CardSecret::NewPassword => left.new_password,
             CardSecret::Passphrase => left.wifi.and_then(|wifi| wifi.passphrase),
         };
         assert!(

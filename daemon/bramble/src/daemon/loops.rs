@@ -7,14 +7,16 @@ use appliance::board::Files;
 use appliance::sensors::Sensors;
 use appliance::{led, status_file, uplink, watchdog};
 use client::ApiClient;
+use controllers::adoption;
 use controllers::image_sharing::boards_that_are_up;
 use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
-    alert_addresses, alerts, app_stores, cluster_events, conditions, data_disks, engine_faults, hangs,
+    alert_addresses, alerts, app_stores, board_settings, cluster_events, conditions, data_disks, engine_faults, hangs,
     held_containers, held_volumes, image_checks, image_names, images_of_copies, leaderless_alerts,
     leftover_volumes, memory_pressure, moved_volumes, name_servers, operations, records, releases, remote,
     room, route_names, sign_in, time_zone, usage_history,
 };
+use controllers::upkeep::{clock, reset_devices};
 use dataplane::Network;
 use deployer::{commits, newer_files};
 use discovery::Discovery;
@@ -59,6 +61,11 @@ pub fn start(loops: &mut Loops<'_>, config: &Config, parts: Parts) {
     loops.on_manager("commits of apps", &[Input::Store], move |_, manager, inputs| {
         commits::follow(manager, inputs, api.clone(), run_dir.clone())
     });
+    if let Some(asked) = config.new_password.clone() {
+        loops.on_board("new password", &[], |backend, _| {
+            super::new_password::apply(backend, config.api.clone(), asked)
+        });
+    }
     start_followers(loops, config, parts);
     start_hardware(loops, config);
 }
@@ -88,7 +95,11 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_board("hangs",                       &[HungContainers],            hangs::follow);
     loops.on_board("faults of the engine",        &[EngineFaults],              engine_faults::follow);
     loops.on_board("name servers",                &[Seconds(10)],               name_servers::follow);
+    loops.on_board("wish to be adopted",          &[NodeState, Seconds(2)],     adoption::follow);
+    loops.on_board("settings of the board",       &[BoardSettings],             board_settings::follow);
     loops.on_board("time zone",                   &[Membership],                time_zone::follow);
+    loops.on_board("clock",                       &[ClockAdvice],               clock::follow);
+    loops.on_board("devices that were reset",     &[GivenDevices],              reset_devices::follow);
 
     loops.on_board("the disks' cluster",          &[NodeState, Identity],       data_disks::follow_cluster);
     loops.on_board("volumes on disks",            &[Disks],                     data_disks::link_volumes);
@@ -126,7 +137,7 @@ fn start_followers(loops: &mut Loops<'_>, config: &Config, parts: Parts) {
     tasks.spawn("routes", routes::follow(node(), parts.network.clone(), stop()));
     tasks.spawn(
         "discovery",
-        neighbours::follow(node(), parts.discovery, parts.page_port, stop()),
+        neighbours::follow(node(), parts.discovery, parts.page_port, backend.newcomer.announced(), stop()),
     );
     if let Some(sources) = parts.sources {
         tasks.spawn_optional("discovery sources", sources);
@@ -176,6 +187,7 @@ fn start_hardware(loops: &mut Loops<'_>, config: &Config) {
             conditions: node.conditions.subscribe(),
             elsewhere,
             blinking: backend.blinking.subscribe(),
+            code: backend.newcomer.blinked_code(),
         };
         let (files, before, stop) = (files.clone(), config.node.run_dir.join("led"), shutdown.clone());
         loops.tasks.spawn_optional(

@@ -117,6 +117,7 @@ fn serve_boards(
     ended: CancellationToken,
 ) -> impl Future<Output = ()> + Send + use<> {
     let images = ImagesServer::new(controllers::image_sharing::ImagesService(backend.clone()));
+    let adoption = backend.newcomer.clone().server();
     let services = manager::services(
         CurrentManager(node.manager.clone()),
         node.standby.clone(),
@@ -125,6 +126,7 @@ fn serve_boards(
         Arc::new(ForwardedRequests { router, backend }),
     )
     .add_service(IntroductionService::server(node.clone()))
+    .add_service(adoption)
     .add_service(PathsServer::new(node::paths::ProbeService).max_decoding_message_size(4 << 10))
     .add_service(images.max_decoding_message_size(64 << 10));
     let stop = shutdown.clone();

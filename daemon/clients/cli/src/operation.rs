@@ -97,6 +97,15 @@ pub(crate) async fn carry_out_until(
     spec: &OperationSpec,
     is_reached: fn(&Operation) -> bool,
 ) -> anyhow::Result<Operation> {
+    carry_out_by(api_client, &|id| api::start_operation(id, spec), is_reached).await
+}
+
+/// The same for an operation that another request starts. `start` gets the operation's ID.
+pub(crate) async fn carry_out_by(
+    api_client: &ApiClient,
+    start: &(dyn Fn(&str) -> api::Call<()> + Sync),
+    is_reached: fn(&Operation) -> bool,
+) -> anyhow::Result<Operation> {
     check_reachable(api_client).await?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let id = OperationId::generate(&mut rand::rng());
@@ -104,7 +113,7 @@ pub(crate) async fn carry_out_until(
     let mut following =
         Box::pin(async { anyhow::Ok(*Follower::new(api_client, id).until(is_reached).await?) });
     let running = Box::pin(async {
-        patiently(|| api_client.call(api::start_operation(id, spec))).await?;
+        patiently(|| api_client.call(start(id))).await?;
         following.as_mut().await
     });
     tokio::select! {

@@ -1,14 +1,13 @@
 //! Secrets and records that prove the passwords of the page's roles.
 
-use model::password;
-use model::{AccessRole, Hidden, Labels};
+use model::{AccessRole, Hidden, Labels, imager_password, password};
 use std::collections::BTreeMap;
 
 /// A secret or a record that proves a password.
 #[derive(Clone, Debug)]
 enum Credential {
-    /// The password that follows from the join key.
-    First(Hidden<String>),
+    /// The password that follows from the join key, and the record of Imager's password.
+    First(Hidden<String>, Option<Hidden<String>>),
     /// The record of a chosen one.
     Chosen(Hidden<String>),
 }
@@ -16,7 +15,7 @@ enum Credential {
 impl Credential {
     fn text(&self) -> &str {
         match self {
-            Self::First(password) => password.reveal(),
+            Self::First(password, _) => password.reveal(),
             Self::Chosen(record) => record.reveal(),
         }
     }
@@ -24,7 +23,10 @@ impl Credential {
     /// True if it is of this password. Takes a while.
     fn is(&self, password: &str) -> bool {
         match self {
-            Self::First(first) => password::is_first(first, password),
+            Self::First(first, imager) => {
+                let is_imagers = |record: &Hidden<String>| imager_password::matches(record.reveal(), password);
+                password::is_first(first, password) || imager.as_ref().is_some_and(is_imagers)
+            }
             Self::Chosen(record) => password::matches(record.reveal(), password),
         }
     }
@@ -43,7 +45,9 @@ impl Credentials {
         };
         let mut all: BTreeMap<_, _> = AccessRole::ALL.into_iter().filter_map(chosen).collect();
         if let Some(first) = first {
-            all.entry(AccessRole::Admin).or_insert(Credential::First(first));
+            let imager = model::settings::IMAGER_PASSWORD.get(labels).map(Hidden::new);
+            all.entry(AccessRole::Admin)
+                .or_insert(Credential::First(first, imager));
         }
         Self(all)
     }
@@ -131,5 +135,21 @@ mod tests {
         let after = Credentials::new(&labels, first());
         assert_eq!(role(&after, "the first"), None);
         assert_eq!(role(&after, "correct horse"), Some(AccessRole::Admin));
+    }
+
+    #[test]
+    fn imagers_password_counts_only_with_its_record_and_until_another_is_chosen() {
+        let hidden = |text: &str| Hidden::new(text.to_owned());
+        let key = hidden("$y$jB5$gZq0ZtPbUvFhX2mSxQ1Ld0$x.IG6X8nDnx/MbCe0s5Xi8iJdT5IZqTcYFimlKV.NrA");
+        let role = |labels: &Labels| Credentials::new(labels, Some(password::first(&key))).role_of(&hidden("correct horse"));
+
+        let mut labels = Labels::new();
+        assert_eq!(role(&labels), None, "a cluster of an earlier release");
+
+        model::settings::IMAGER_PASSWORD.set(&mut labels, imager_password::record(&key));
+        assert_eq!(role(&labels), Some(AccessRole::Admin));
+
+        model::settings::ADMIN_PASSWORD.set(&mut labels, password::record(&hidden("another password")).ok());
+        assert_eq!(role(&labels), None);
     }
 }

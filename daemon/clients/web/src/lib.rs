@@ -22,6 +22,7 @@ mod consent;
 mod credentials;
 mod downloads;
 mod files;
+mod first_steps;
 mod form;
 mod guard;
 mod headline;

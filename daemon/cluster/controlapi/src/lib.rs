@@ -38,6 +38,7 @@ pub mod app_stores;
 pub mod apps;
 pub mod authority;
 pub mod backup_places;
+pub mod board_settings;
 pub mod certificates;
 pub mod cluster;
 mod cluster_view;

@@ -156,6 +156,11 @@ impl PublicView {
         self.0.balance()
     }
 
+    /// The boards' settings, without passphrases.
+    pub fn board_settings(&self) -> model::board_settings::SettingsListing {
+        crate::board_settings::listing(&self.0)
+    }
+
     /// The plan for a board's retirement or replacement; none if there is no such node.
     pub fn departure(
         &self,

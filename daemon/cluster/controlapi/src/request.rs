@@ -126,6 +126,8 @@ pub enum Request {
     Alerts(AlertChange),
     /// Changes the devices, or records their contacts or the public address.
     Remote(RemoteChange),
+    /// Changes the boards' settings. The ID is for the operation that tries the change, if it needs one.
+    BoardSettings(OperationId, Box<model::board_settings::SettingsChange>),
 }
 
 /// A change to a standalone container.
@@ -276,6 +278,9 @@ impl Request {
             Self::Https(change) => change.decide(view, now),
             Self::Alerts(change) => change.decide(view, now),
             Self::Remote(change) => change.decide(view, now, rng),
+            Self::BoardSettings(id, change) => {
+                crate::board_settings::change(view, reports, (&id, *change), now, rng)
+            }
         }?;
         Ok(transaction)
     }
@@ -300,6 +305,7 @@ impl Request {
             | Self::Https(_)
             | Self::Alerts(_)
             | Self::Remote(_)
+            | Self::BoardSettings(..)
             | Self::ImageNames(..)
             | Self::CreateOperation(..)
             | Self::CancelOperation(_)

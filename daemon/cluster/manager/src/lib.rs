@@ -11,6 +11,7 @@
 pub mod adoption;
 mod api_proxy;
 mod authors;
+mod best_clock;
 mod callers;
 mod certificates;
 mod cluster_view;

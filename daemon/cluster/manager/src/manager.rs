@@ -34,6 +34,7 @@ impl Manager {
             me,
             address,
             reported: ReportedState::new(clock.clone()),
+            board_clocks: Default::default(),
             clock,
             sessions: Sessions::default(),
             witnesses: Witnesses::default(),
@@ -98,6 +99,7 @@ pub(crate) struct ManagerContext {
     /// The address that others reach this board at.
     pub(crate) address: watch::Receiver<SocketAddr>,
     pub(crate) clock: Clock,
+    pub(crate) board_clocks: crate::dispatcher::board_clocks::BoardClocks,
     pub(crate) reported: ReportedState,
     pub(crate) sessions: Sessions,
     pub(crate) witnesses: Witnesses,

@@ -84,7 +84,7 @@ fn explain_wrong_clock(ahead: i64) -> Option<Condition> {
     (days >= WRONG).then(|| {
         let message = format!("its clock is {days} days {side} the other boards' clocks");
         Condition::new(ConditionKind::Clock, message)
-            .advise("set the clock, or give the board access to a time server")
+            .advise("set the clock with \"bramble board set-clock\", or give the board access to a time server")
     })
 }
 

@@ -61,6 +61,8 @@ mod uplink;
 pub use cluster_copy::{begin_restore, read_cluster_copy, write_cluster_copy};
 pub use config::{Advertise, Config};
 pub use life::Life;
+pub use agent::{ClockAdvice, ClockOrigin};
 pub use node::Node;
+pub use pki::build_time;
 pub use status::LocalNodeState;
 pub use store::set_runtime as set_store_runtime;

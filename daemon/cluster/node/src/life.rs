@@ -159,6 +159,7 @@ impl Life {
             kept_join_key: join_keys.kept(),
             board,
             clock,
+            clock_sync: agent::ClockSync::default(),
             commands: sender,
             state: status.state(),
             conditions,
@@ -187,6 +188,7 @@ impl Life {
             duplicates: inputs.survey.duplicates.subscribe(),
             survey: inputs.survey,
             hardware: inputs.hardware,
+            settings_report: watch::Sender::new(appliance::from_cluster::report(&config.board_root)),
             installer: inputs.installer,
             config,
         });

@@ -27,14 +27,16 @@ const ANNOUNCED: [ConditionKind; 6] = [
 ];
 
 /// Announces this board and looks for others, until shutdown. `page`: the address of the web page while it is shown on the LAN.
+/// `adoption`: as in [`Announcement::adoption`].
 pub async fn follow(
     node: Arc<Node>,
     discovery: Discovery,
     page: watch::Receiver<Option<SocketAddr>>,
+    adoption: watch::Receiver<&'static str>,
     shutdown: CancellationToken,
 ) {
     tokio::join!(
-        announce(&node, discovery, page, &shutdown),
+        announce(&node, discovery, page, adoption, &shutdown),
         survey::follow(&node, &shutdown)
     );
 }
@@ -43,6 +45,7 @@ async fn announce(
     node: &Node,
     discovery: Discovery,
     mut page: watch::Receiver<Option<SocketAddr>>,
+    mut adoption: watch::Receiver<&'static str>,
     shutdown: &CancellationToken,
 ) {
     let (mut state, mut saved, mut managers, mut conditions) = (
@@ -60,7 +63,7 @@ async fn announce(
     let (mut reached, mut floating) = (node.own.reached.clone(), node.floating.subscribe());
     while !shutdown.is_cancelled() {
         let (addresses, shown) = (reached.borrow_and_update().clone(), *page.borrow_and_update());
-        let announcement = announcement(node);
+        let announcement = announcement(node, *adoption.borrow_and_update());
         let own = Own {
             announcement: announcement.clone(),
             is_seeking: is_seeking(node),
@@ -85,6 +88,7 @@ async fn announce(
             Ok(()) = conditions.changed() => {}
             Ok(()) = reached.changed() => {}
             Ok(()) = page.changed() => {}
+            Ok(()) = adoption.changed() => {}
             Ok(()) = floating.changed() => {}
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
         }
@@ -101,7 +105,7 @@ fn is_seeking(node: &Node) -> bool {
     }
 }
 
-fn announcement(node: &Node) -> Announcement {
+fn announcement(node: &Node, adoption: &str) -> Announcement {
     let (state, saved) = (*node.state.borrow(), node.membership.borrow().clone());
     let role = match state {
         LocalNodeState::Active if node.manager.borrow().is_some() => Role::Manager,
@@ -132,6 +136,7 @@ fn announcement(node: &Node) -> Announcement {
         port: node.config.listen.port(),
         trouble: trouble.as_ref().map(Condition::text).unwrap_or_default(),
         condition: trouble.map_or("", |trouble| trouble.kind.as_str()).to_owned(),
+        adoption: adoption.to_owned(),
     }
 }
 

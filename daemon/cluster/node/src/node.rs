@@ -37,6 +37,8 @@ pub struct Node {
     pub board: BoardIdentity,
     /// Tells the time.
     pub clock: Clock,
+    /// What has set the system's clock, and the time that the leader advises. Its fields name their writers.
+    pub clock_sync: agent::ClockSync,
     /// The join key in use, stretched: that of the settings, until the cluster replaces it.
     pub join_key: watch::Receiver<Option<JoinKey>>,
     /// Its text; goes with `join_key`.
@@ -104,6 +106,8 @@ pub struct Node {
     pub duplicates: watch::Receiver<DuplicateAddresses>,
     /// The board's facts and readings; written by its sensors.
     pub hardware: watch::Receiver<Arc<Hardware>>,
+    /// The board's settings in effect, if it runs the image; written by the controllers that change them.
+    pub settings_report: watch::Sender<Option<model::board_settings::SettingsReport>>,
     /// Installs images on this board.
     pub installer: appliance::slots::Installer,
 }

@@ -52,6 +52,8 @@ pub struct Config {
     pub api_tls: Listen,
     /// The web page.
     pub web: Listen,
+    /// The administrators' next password for the page, and the file that asks for it.
+    pub new_password: Option<(PathBuf, model::Hidden<String>)>,
     /// A containerd that may be running already.
     pub containerd: PathBuf,
     /// Asked first for images with plain names.
@@ -137,13 +139,16 @@ impl Config {
         }
         let mut said = all.card;
         for path in &sources.files {
-            said = said.overlaid(strictly(path)?);
+            let card = strictly(path)?;
+            all.new_password = new_password(path, &card).or(all.new_password);
+            said = said.overlaid(card);
         }
         let mut config = filled_in(said, &kernel_hostname(), &serial::short(Path::new("/")))?;
         let mut files: Vec<&Path> = card.iter().chain(&sources.files).map(PathBuf::as_path).collect();
         files.extend(usual.then_some(Path::new(SYSTEM)));
         let dockers = Path::new(authorities::DOCKERS);
         config.registry_authorities = authorities::read(&files, dockers, &mut all.problems);
+        config.new_password = all.new_password;
         let node = &mut config.node;
         node.problems = all.problems;
         restore_join_key(node)?;
@@ -175,6 +180,7 @@ fn restore_join_key(config: &mut crate::Config) -> anyhow::Result<()> {
 #[derive(Default)]
 struct Lenient {
     card: Card,
+    new_password: Option<(PathBuf, model::Hidden<String>)>,
     problems: Vec<String>,
 }
 
@@ -199,8 +205,13 @@ impl Lenient {
                 .unwrap_or_default(),
             None => reading.card,
         };
+        self.new_password = new_password(path, &card).or(self.new_password.take());
         self.card = std::mem::take(&mut self.card).overlaid(with_files_beside(path, card));
     }
+}
+
+fn new_password(path: &Path, card: &Card) -> Option<(PathBuf, model::Hidden<String>)> {
+    Some((path.to_owned(), card.new_password.clone()?))
 }
 
 fn strictly(path: &Path) -> anyhow::Result<Card> {
@@ -275,6 +286,7 @@ fn filled_in(said: Card, kernels: &str, serial: &str) -> anyhow::Result<Config> 
         api: path(said.api, "/run/docker.sock"),
         api_tls,
         web,
+        new_password: None,
         containerd: path(said.containerd, "/run/containerd/containerd.sock"),
         registry_mirror: said.registry_mirror,
         insecure_registries: said.insecure_registries.unwrap_or_default(),

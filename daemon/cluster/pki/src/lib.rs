@@ -17,6 +17,7 @@ mod given_ca;
 pub mod identity;
 pub mod lock;
 mod names;
+pub mod pairing;
 mod pem;
 pub mod proof;
 pub mod routes;

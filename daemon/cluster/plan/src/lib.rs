@@ -72,7 +72,7 @@ pub use operations::{
     GuardOptions, Protection, RecoveryInput, RecoveryWay, RehearsalCopy, RestoringBoard, check_operation,
     complete_recovery, equal_operation, guard_change, image_update, image_updates, is_swap, is_updating,
     join_updates, place_volumes, plan_departure, prepare_recovery, protection, rehearsal_copy,
-    served_services, volumes_saved_by,
+    served_services, volumes_saved_by, why_without_settings,
 };
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;

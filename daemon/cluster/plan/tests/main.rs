@@ -7,6 +7,7 @@
 mod app_updates;
 mod architectures;
 mod backups;
+mod board_settings;
 mod boards;
 mod cluster_restores;
 mod cost;

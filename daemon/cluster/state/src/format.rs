@@ -31,7 +31,7 @@ pub enum Format {
     Apps = 10,
     /// Adds incomplete operations, the removal of an app, staged and unfinished restores of apps, restores of folders, app stores, and apps that sleep.
     Claims = 11,
-    /// Adds tried releases, the status of places of backups, records of marks, operations on boards, lost volumes that return together, and apps that continue from an earlier moment.
+    /// Adds tried releases, the status of places of backups, records of marks, operations on boards, the boards' settings, lost volumes that return together, and apps that continue from an earlier moment.
     Facts = 12,
 }
 
@@ -105,7 +105,7 @@ fn format_of_operation(operation: &Operation) -> Format {
 
     let is_of_new_kind = matches!(
         operation.spec,
-        OperationSpec::RepairFiles(_) | OperationSpec::Board(_) | OperationSpec::PrepareShutdown
+        OperationSpec::RepairFiles(_) | OperationSpec::Board(_) | OperationSpec::PrepareShutdown | OperationSpec::ApplySettings(_)
     );
     if is_of_new_kind || operation.spec.undoes().is_some() {
         return Format::Facts;

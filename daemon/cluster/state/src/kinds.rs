@@ -9,6 +9,7 @@ use management::places::PlaceRecord;
 use management::rollout::TriedRelease;
 use management::{App, Operation};
 use model::alert::Alerting;
+use model::board_settings::BoardSettings;
 use model::https::{Certificate, HttpsSettings};
 use model::remote::RemoteAccess;
 use model::{
@@ -295,4 +296,5 @@ kinds! {
     TriedRelease(TriedRelease): release: String as str, tried_release, tried_releases, "tried release", Facts;
     PlaceRecord(PlaceRecord): secret: SecretId as SecretId, place_record, place_records, "status of a place of backups", Facts;
     MarkRecord(MarkRecord): name: String as str, mark_record, mark_records, "record of a mark", Facts;
+    BoardSettings(BoardSettings): id: String as str, board_settings, all_board_settings, "set of settings of boards", Facts;
 }

@@ -38,6 +38,8 @@ pub enum Source {
     Disks,
     /// Taking the join key off the card.
     JoinKey,
+    /// A new password on the card.
+    NewPassword,
     /// Boards that can't join.
     KeptOut,
     /// The discovery sources on the card.

@@ -1,5 +1,7 @@
 //! `bramble confirm`: after a trial boot, waits until the board is healthy and makes the slot the default. Otherwise reboots into the old
-//! slot. `slots::health_check` decides what is healthy.
+//! slot. `slots::health_check` decides what is healthy. A trial of the cluster's settings is judged in the same way.
+
+mod settings;
 
 use crate::slots;
 use crate::slots::health_check::{ClusterState, HealthCheck, Observation, Verdict};
@@ -17,10 +19,11 @@ use tokio::time::Instant;
 /// Examples for its `--help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  bramble confirm                 as the image runs it at boot; does nothing except after an update
+  bramble confirm                 as the image runs it at boot; does nothing except in a trial
   bramble confirm --within 1200   give a slow board more time
 
-A board is healthy if the daemon responds and stays up, the board has rejoined its cluster, and its tasks run.";
+A board is healthy if the daemon responds and stays up, the board has rejoined its cluster, and its tasks run.
+New settings of the cluster (bramble board settings) get at most 180 seconds.";
 
 /// How often the daemon is polled.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -48,6 +51,11 @@ pub struct Arguments {
 /// If the slot cannot be confirmed, or the board not restarted.
 pub fn run(arguments: &Arguments, socket: impl FnOnce() -> PathBuf) -> anyhow::Result<()> {
     let paths = Paths::below(&arguments.board_root);
+    if let Some(trial) = crate::from_cluster::read(&arguments.board_root).running_trial() {
+        let api_client = ApiClient::new(arguments.api.clone().unwrap_or_else(socket));
+        return settings::judge(arguments, trial.proofs, &api_client);
+    }
+
     let running = slots::running(&paths);
     let (Some(slot), true) = (running.slot, running.trial) else {
         println!("no slot is on trial: nothing to confirm");
@@ -67,7 +75,7 @@ pub fn run(arguments: &Arguments, socket: impl FnOnce() -> PathBuf) -> anyhow::R
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let checked = runtime.block_on(watch(health_check, &api_client));
+    let checked = runtime.block_on(watch(health_check, async || Ok(ask_daemon(&api_client).await?.0)));
     let confirmed =
         checked.and_then(|()| states::confirm(&paths, &running).map_err(|error| error.to_string()));
     match confirmed {
@@ -84,11 +92,14 @@ pub fn run(arguments: &Arguments, socket: impl FnOnce() -> PathBuf) -> anyhow::R
 }
 
 /// Waits until the board is healthy, or returns why the trial failed.
-async fn watch(mut health_check: HealthCheck, api_client: &ApiClient) -> Result<(), String> {
+async fn watch(
+    mut health_check: HealthCheck,
+    observe: impl AsyncFn() -> anyhow::Result<Observation>,
+) -> Result<(), String> {
     let begun = Instant::now();
     let mut last_message = LastMessage::default();
     loop {
-        let observation = ask_daemon(api_client).await.map_err(|error| format!("{error:#}"));
+        let observation = observe().await.map_err(|error| format!("{error:#}"));
         match health_check.observe(begun.elapsed(), observation) {
             Verdict::Healthy => return Ok(()),
             Verdict::Unhealthy(why) => return Err(why),
@@ -102,7 +113,7 @@ async fn watch(mut health_check: HealthCheck, api_client: &ApiClient) -> Result<
     }
 }
 
-async fn ask_daemon(api_client: &ApiClient) -> anyhow::Result<Observation> {
+async fn ask_daemon(api_client: &ApiClient) -> anyhow::Result<(Observation, BoardReport)> {
     let process = api_client.process().await?;
     let report: BoardReport = api_client.call(api::board()).await?;
     let cluster_state = match report.state {
@@ -111,15 +122,16 @@ async fn ask_daemon(api_client: &ApiClient) -> anyhow::Result<Observation> {
         BoardState::Worker | BoardState::Manager | BoardState::Leader => ClusterState::In(None),
         BoardState::Locked => ClusterState::Locked,
         BoardState::Trouble => {
-            let why = report.problems.into_iter().next();
+            let why = report.problems.first().cloned();
             ClusterState::In(Some(why.unwrap_or_else(|| "unknown problem".to_owned())))
         }
     };
-    Ok(Observation {
+    let observation = Observation {
         process,
         cluster_state,
         tasks: report.tasks.map(|tasks| (tasks.wanted, tasks.running)),
-    })
+    };
+    Ok((observation, report))
 }
 
 /// Records the failure, and reboots into the old slot.

@@ -17,6 +17,14 @@ pub fn set(card: &Path, paths: &Paths, name: &str) -> anyhow::Result<()> {
         card.display()
     );
 
+    take(paths, name)
+}
+
+/// Gives the running system the name, on Bramble's image.
+///
+/// # Errors
+/// If the kernel refuses.
+pub fn take(paths: &Paths, name: &str) -> anyhow::Result<()> {
     if paths.release().exists() {
         nix::unistd::sethostname(name).context("setting the host name")?;
     }

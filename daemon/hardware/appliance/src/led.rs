@@ -1,5 +1,9 @@
 //! The board's LED, which shows the state of its node and whether there are warnings.
 
+mod code;
+
+pub use code::BlinkedCode;
+
 use crate::board::{Files, Led, LedState};
 use model::{BoardState, Condition, ConditionKind};
 use std::path::Path;
@@ -21,6 +25,8 @@ pub struct Inputs {
     pub elsewhere: watch::Receiver<bool>,
     /// The time until which the LED blinks to identify this board.
     pub blinking: watch::Receiver<Option<Instant>>,
+    /// The code that a person has asked to see.
+    pub code: watch::Receiver<Option<BlinkedCode>>,
 }
 
 impl Inputs {
@@ -46,8 +52,15 @@ pub async fn show(files: Files, before: &Path, mut inputs: Inputs, shutdown: Can
     };
     let mut failed = false;
     loop {
+        let of_code = inputs
+            .code
+            .borrow()
+            .as_ref()
+            .and_then(|code| code.at(Instant::now()));
+        let (sign, lasts) = of_code.unwrap_or_else(|| (inputs.sign(), CHECK_INTERVAL));
+
         // A sysfs write is too short to need a blocking thread.
-        let written = led.show(inputs.sign());
+        let written = led.show(sign);
         if let Err(error) = &written
             && !failed
         {
@@ -60,7 +73,8 @@ pub async fn show(files: Files, before: &Path, mut inputs: Inputs, shutdown: Can
             Ok(()) = inputs.conditions.changed() => {}
             Ok(()) = inputs.elsewhere.changed() => {}
             Ok(()) = inputs.blinking.changed() => {}
-            () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            Ok(()) = inputs.code.changed() => {}
+            () = tokio::time::sleep(lasts) => {}
         }
     }
     if let Err(error) = led.give_back() {

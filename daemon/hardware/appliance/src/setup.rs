@@ -10,8 +10,11 @@
 //! A failed step is reported as a problem and does not stop the others, so the board comes up as far as possible. Setup is idempotent. It
 //! contacts no service, because it runs before they start.
 
+mod cluster_settings;
 mod identity;
 mod system_files;
+
+pub(crate) use cluster_settings::apply_live;
 
 use crate::card_file::{self, CARD, KEPT_CARD, named};
 use crate::other_files;
@@ -61,6 +64,8 @@ The file may also be named bramble.toml.txt, as Notepad saves it. At the first b
 Pi Imager 2 (rpi-preseed.toml: hostname, SSH keys, Wi-Fi, time zone) are moved into it. Boards whose cards
 were written with the same user name and password form one cluster, unless bramble.toml names a cluster or
 has cluster = \"\".
+
+What bramble board settings has set wins over the card, until that setting is edited on the card.
 
 Invalid settings are reported in /run/bramble/problems and on the console (bramble console); the other
 settings are used. If the file cannot be read at all, the board keeps its previous settings.
@@ -135,17 +140,21 @@ impl Setup<'_> {
             );
         }
         let whole = reading.whole;
-        let mut card = card::effective(reading, kept);
+        let mut card = card::effective(reading, kept.clone());
         card.timezone = card.timezone.map(|zone| self.zone(zone));
+        let (from_cluster, advanced) = self.advance_cluster_settings(kept.as_ref(), &card, has_passphrase);
+        note(advanced);
         let keeps = if whole { self.keep(&card) } else { Ok(()) };
         // Without its data partition the board only has memory, so the card must keep the settings for the next boot.
         let is_kept = whole && keeps.is_ok() && !self.path(DATA_TROUBLE).exists();
         note(keeps);
         note(self.name(&card));
-        note(self.host_key(&card));
-        for wanted in card::files(&card, &self.facts()) {
+        let in_effect = from_cluster.applied_to(&card);
+        note(self.host_key(&in_effect));
+        for wanted in card::files(&in_effect, &self.facts()) {
             note(self.make(&wanted));
         }
+        note(self.make(&cluster_settings::time_servers(&from_cluster)));
         if is_kept && has_passphrase {
             note(self.take_passphrase_off(&card));
         }
@@ -197,7 +206,12 @@ impl Setup<'_> {
     }
 
     fn keep(&self, card: &Card) -> anyhow::Result<()> {
-        write(&self.path(KEPT_CARD), card.text().as_bytes(), 0o600)
+        // A new password is a request, which must not be repeated.
+        let kept = Card {
+            new_password: None,
+            ..card.clone()
+        };
+        write(&self.path(KEPT_CARD), kept.text().as_bytes(), 0o600)
     }
 
     fn facts(&self) -> Facts {

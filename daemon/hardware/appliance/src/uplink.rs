@@ -7,12 +7,11 @@
 //! `wifi` and `diagnosis` are pure. `wpa_supplicant` is only asked while the card's Wi-Fi network is not connected.
 
 mod diagnosis;
-mod links;
+pub(crate) mod links;
 mod supplicant;
 mod wifi;
 
 use crate::board::Files;
-use crate::card_file::KEPT_CARD;
 use crate::conditions::{BoardConditions, Source};
 use links::{Link, Stalls};
 use model::Condition;
@@ -98,6 +97,5 @@ impl Uplink {
 
 /// The Wi-Fi network that setup has applied.
 fn wanted_network(files: &Files) -> Option<card::Wifi> {
-    let kept = files.bytes(KEPT_CARD.trim_start_matches('/'))?;
-    card::read_bytes(&kept).card.wifi
+    crate::from_cluster::in_effect(&files.path("")).wifi
 }

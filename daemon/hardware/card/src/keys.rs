@@ -50,7 +50,7 @@ pub(crate) const DISCOVERY: &str = "discovery";
 pub(crate) const FALLBACK_DNS: &str = "fallback-dns";
 
 /// Every key but labels.
-pub(crate) const KEYS: [Key; 41] = [
+pub(crate) const KEYS: [Key; 42] = [
     text(
         "",
         "cluster",
@@ -66,6 +66,16 @@ pub(crate) const KEYS: [Key; 41] = [
         "join-key",
         "8 to 256 characters in quotes, preferably 20 or more (it authenticates the boards)",
         |card, text| put(&mut card.join_key, is_join_key(text), || Hidden::new(text.into())),
+    ),
+    secret(
+        "",
+        "new-password",
+        "10 to 256 characters in quotes",
+        |card, text| {
+            put(&mut card.new_password, model::password::is_allowed(text), || {
+                Hidden::new(text.into())
+            })
+        },
     ),
     key(
         "",

@@ -20,6 +20,8 @@ pub struct Card {
     pub cluster: Option<String>,
     /// The key that boards prove themselves with.
     pub join_key: Option<Hidden<String>>,
+    /// The administrators' next password for the web page.
+    pub new_password: Option<Hidden<String>>,
     /// The number of boards that found the cluster together.
     pub boards: Option<usize>,
     /// Where to look for other boards. Empty if the card has the key, but no usable source.
@@ -178,6 +180,7 @@ impl Card {
         Self {
             cluster: over.cluster.or(self.cluster),
             join_key: over.join_key.or(self.join_key),
+            new_password: over.new_password.or(self.new_password),
             boards: over.boards.or(self.boards),
             discovery: over.discovery.or(self.discovery),
             hostname: over.hostname.or(self.hostname),

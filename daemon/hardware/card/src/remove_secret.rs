@@ -12,6 +12,8 @@ use toml::de::{DeTable, DeValue};
 pub enum CardSecret {
     /// `join-key`
     JoinKey,
+    /// `new-password`
+    NewPassword,
     /// `[wifi] passphrase`
     Passphrase,
 }
@@ -32,6 +34,7 @@ impl CardSecret {
     pub fn name(self) -> &'static str {
         match self {
             Self::JoinKey => "join-key",
+            Self::NewPassword => "new-password",
             Self::Passphrase => "wifi.passphrase",
         }
     }
@@ -39,6 +42,7 @@ impl CardSecret {
     fn clear(self, card: &mut Card) {
         match self {
             Self::JoinKey => card.join_key = None,
+            Self::NewPassword => card.new_password = None,
             Self::Passphrase => {
                 if let Some(wifi) = &mut card.wifi {
                     wifi.passphrase = None;
@@ -84,7 +88,7 @@ fn find(parsed: &Lenient, what: CardSecret) -> Option<(Range<usize>, Range<usize
         Some((name.span(), value.span()))
     };
     match what {
-        CardSecret::JoinKey => entry(root.get_ref(), "join-key"),
+        CardSecret::JoinKey | CardSecret::NewPassword => entry(root.get_ref(), what.name()),
         CardSecret::Passphrase => {
             let mut tables = root.get_ref().iter();
             let (_, wifi) = tables.find(|(name, _)| means("wifi", name.get_ref()))?;

@@ -57,7 +57,7 @@ pub(crate) fn is_hostname(text: &str) -> bool {
 }
 
 /// `KIND BASE64 [comment]`: options before it are not taken, and the kind must be the one that the key itself names.
-pub(crate) fn is_ssh_key(text: &str) -> bool {
+pub fn is_ssh_key(text: &str) -> bool {
     let mut words = text.split_whitespace();
     let (Some(kind), Some(body)) = (words.next(), words.next()) else {
         return false;

@@ -49,6 +49,8 @@ pub struct OperationStatus {
     pub system: Option<Box<SystemProgress>>,
     /// Of an operation on a board.
     pub board: Option<Box<crate::BoardProgress>>,
+    /// Of a trial of the boards' settings.
+    pub settings: Option<Box<crate::SettingsProgress>>,
     /// The reason why the operation has failed, or is incomplete.
     pub error: Option<String>,
     /// The kind of that error.
@@ -197,7 +199,7 @@ pub enum Phase {
     Closing,
     /// Tasks go to the new board.
     Switching,
-    /// The backup repository is read back.
+    /// The backup repository is read back, or boards check new settings.
     Checking,
     /// Boards save their volumes.
     Saving,

@@ -42,6 +42,14 @@ pub fn protocol_url(latest: &str, protocol: Protocol) -> String {
     format!("{folder}/protocol-{protocol}/{file}")
 }
 
+/// The address of a release, given that of the latest release. Other servers than GitHub have only the latest.
+pub(super) fn version_url(latest: &str, version: &str) -> String {
+    match latest.rsplit_once(GITHUB_LATEST) {
+        Some((repository, file)) => format!("{repository}/releases/download/v{version}/{file}"),
+        None => latest.to_owned(),
+    }
+}
+
 /// Decides which release to install next. `answers` are those to the earlier [`Search::Ask`]s, in order.
 pub fn search(latest: &str, cluster: &Cluster, answers: &[Result<BundleManifest, String>]) -> Search {
     let Some((of_latest, of_earlier)) = answers.split_first() else {

@@ -8,8 +8,10 @@
 //! most one board is down at a time, and the first failure stops the update.
 
 pub mod catch_up;
+mod newcomer;
 mod releases;
 
+pub use newcomer::{NewcomerRelease, for_newcomer};
 pub use releases::{ReleasePolicy, TriedRelease, is_newer, newer_release};
 
 use crate::RolloutProgress as Progress;
@@ -164,7 +166,7 @@ impl Cluster {
     }
 
     /// True if the cluster keeps its quorum while this board is down. Always true with a single manager.
-    fn can_spare(&self, board: &ClusterNode) -> bool {
+    pub fn can_spare(&self, board: &ClusterNode) -> bool {
         let managers = self.boards.iter().filter(|one| one.manager);
         let others = managers
             .clone()

@@ -2,6 +2,7 @@
 
 pub mod access;
 pub mod hidden;
+pub mod imager_password;
 pub(crate) mod key_rotation;
 pub mod password;
 pub(crate) mod redact;

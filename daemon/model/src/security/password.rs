@@ -64,13 +64,19 @@ pub fn random_bytes<const COUNT: usize>() -> Result<[u8; COUNT], String> {
     Ok(bytes)
 }
 
+/// True if a user may choose this password.
+pub fn is_allowed(password: &str) -> bool {
+    let password = password.trim();
+    password.chars().count() >= MIN_LENGTH && password.len() <= MAX_LENGTH
+}
+
 /// Hashes a password into a record. Slow by design.
 ///
 /// # Errors
 /// If the password is too short or too long, or the system cannot provide random numbers.
 pub fn record(password: &Hidden<String>) -> Result<String, String> {
     let password = password.reveal().trim();
-    if password.chars().count() < MIN_LENGTH || password.len() > MAX_LENGTH {
+    if !is_allowed(password) {
         return Err(format!(
             "a password must have {MIN_LENGTH} to {MAX_LENGTH} characters"
         ));

@@ -83,8 +83,12 @@ table! {
     BALANCE_WINDOW: String = "bramble.balance.window", Users;
     /// The apps that everybody on the LAN sees at the cluster's name.
     HOUSEHOLD: ChosenApps = "bramble.household", Users;
+    /// The page's first steps: `begun` and the names of those that were skipped, or `closed`.
+    FIRST_STEPS: String = "bramble.first_steps", Users;
     /// The hash of the administrators' password for the page.
     ADMIN_PASSWORD: String = "bramble.web_password", Admins;
+    /// The record of the password that was typed into Imager for the founder's card. It counts until the administrators choose one.
+    IMAGER_PASSWORD: String = "bramble.web_password.imager", Admins;
     /// The hash of the password of the role deploy.
     DEPLOY_PASSWORD: String = "bramble.web_password.deploy", Admins;
     /// The hash of the password of the role view.
@@ -289,6 +293,7 @@ mod tests {
             "bramble.routes_tokens",
             "bramble.web_password",
             "bramble.web_password.deploy",
+            "bramble.web_password.imager",
             "bramble.web_password.view",
         ];
         assert_eq!(hidden(AccessRole::Deploy), secret);

@@ -240,6 +240,9 @@ pub struct NodeDescription {
     /// True if its settings make it a witness: a vote that runs nothing. Its availability is `drain` then.
     #[serde(rename = "BrambleWitness", skip_serializing_if = "std::ops::Not::not")]
     pub witness: bool,
+    /// Its settings in effect; absent of machines without Bramble's image, and from earlier releases.
+    #[serde(rename = "BrambleSettings")]
+    pub settings: Option<Box<crate::board_settings::SettingsReport>>,
 }
 
 impl NodeSpec {

@@ -58,6 +58,8 @@ pub struct Announcement {
     pub trouble: String,
     /// The kind of condition that `trouble` describes; empty also from boards of earlier releases.
     pub condition: String,
+    /// The proof that a cluster needs to adopt it; empty if it does not ask to be adopted.
+    pub adoption: String,
 }
 
 /// Version of these texts.
@@ -77,6 +79,7 @@ impl Announcement {
             ("node", self.node.as_str()),
             ("trouble", self.trouble.as_str()),
             ("condition", self.condition.as_str()),
+            ("adoption", self.adoption.as_str()),
         ];
         texts
             .map(|(key, value)| {
@@ -114,6 +117,7 @@ impl Announcement {
             port,
             trouble: text("trouble").unwrap_or_default(),
             condition: text("condition").unwrap_or_default(),
+            adoption: text("adoption").unwrap_or_default(),
         })
     }
 }
@@ -134,6 +138,7 @@ mod tests {
                 port: 2377,
                 trouble: "line 3: boards = 0".into(),
                 condition: "settings".into(),
+                adoption: "code".into(),
             };
             let texts = announcement.texts();
             assert_eq!(

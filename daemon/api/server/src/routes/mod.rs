@@ -1,5 +1,6 @@
 //! All routes, and the way a request takes to them.
 
+mod adoption;
 pub(crate) mod backups;
 mod compose;
 pub(crate) mod compressed;
@@ -96,6 +97,7 @@ pub(crate) fn routes(state: ApiState) -> Router {
         .merge(compose::routes())
         .merge(floating::routes(&state))
         .merge(takeover::routes())
+        .merge(adoption::routes())
         .merge(board(&state))
         .fallback(no_such_page);
     let routes = routes

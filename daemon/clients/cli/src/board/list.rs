@@ -3,9 +3,13 @@
 use crate::options::Output;
 use crate::terminal::table;
 use client::ApiClient;
+use management::adoption::Arrival;
 use management::api;
 use model::{Availability, Condition, LocalVolume, Node, NodeRole, NodeState, SubjectKind};
 use serde::Serialize;
+
+/// The state of a board that is not in the cluster yet.
+const ASKS_TO_JOIN: &str = "asks to join";
 
 /// A board in the list.
 #[derive(Serialize)]
@@ -30,11 +34,28 @@ pub(super) async fn run(api_client: &ApiClient, output: Output) -> anyhow::Resul
     let volumes = api_client.call(api::local_volumes()).await?;
     let conditions = api_client.call(api::conditions()).await?;
 
-    let boards: Vec<Listed> = nodes
+    let mut boards: Vec<Listed> = nodes
         .iter()
         .map(|node| listed(node, &volumes, &conditions))
         .collect();
+
+    // A board of the previous release lacks this route.
+    let arrivals = api_client.call(api::arrivals()).await.unwrap_or_default();
+    boards.extend(arrivals.boards.into_iter().map(listed_arrival));
     output.print(&boards, |boards| text(boards))
+}
+
+fn listed_arrival(arrival: Arrival) -> Listed {
+    Listed {
+        name: arrival.name,
+        id: arrival.id,
+        state: ASKS_TO_JOIN,
+        role: "",
+        address: Some(arrival.address),
+        release: None,
+        volumes: Vec::new(),
+        warnings: Vec::new(),
+    }
 }
 
 fn listed(node: &Node, volumes: &[LocalVolume], conditions: &[Condition]) -> Listed {
@@ -98,5 +119,13 @@ fn text(boards: &[Listed]) -> String {
     let head = [
         "BOARD", "STATE", "ROLE", "ADDRESS", "RELEASE", "VOLUMES", "ID", "WARNINGS",
     ];
-    table(head, boards.iter().map(row).collect()).join("\n")
+    let mut lines = table(head, boards.iter().map(row).collect());
+
+    if let Some(board) = boards.iter().find(|board| board.state == ASKS_TO_JOIN) {
+        lines.push(format!(
+            "\nIf {0} is your board, run: bramble board adopt {0}",
+            board.name
+        ));
+    }
+    lines.join("\n")
 }

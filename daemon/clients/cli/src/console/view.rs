@@ -30,6 +30,8 @@ pub(crate) struct View {
     pub problems: Vec<String>,
     /// True if somebody may log in.
     pub ssh: bool,
+    /// The code by which a cluster can adopt the board.
+    pub code: Option<String>,
     /// The web page's password, if this board shows the page.
     pub page: Option<PagePassword>,
 }
@@ -45,7 +47,13 @@ pub(crate) async fn look(api_client: &ApiClient, timeout: Duration) -> View {
                 Ok(Ok(conditions)) => lines(&conditions, &report),
                 _ => report.problems.clone(),
             };
+            // Only a board without other members has a code.
+            let code = match report.nodes.unwrap_or(0) <= 1 {
+                true => tokio::time::timeout(timeout, api_client.call(api::own_code())).await.ok(),
+                false => None,
+            };
             return View {
+                code: code.and_then(|code| code.ok()?),
                 name: report.name.clone(),
                 addresses: report.addresses.clone(),
                 problems,
@@ -67,6 +75,7 @@ pub(crate) async fn look(api_client: &ApiClient, timeout: Duration) -> View {
         addresses: addresses(),
         problems: problems.lines().take(MAX_PROBLEMS).map(str::to_owned).collect(),
         ssh,
+        code: None,
         page: None,
     }
 }

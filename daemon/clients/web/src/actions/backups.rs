@@ -169,7 +169,7 @@ async fn restore_lost(context: &Context, form: &Fields) -> Result<Reply, Refusal
 }
 
 /// Starts a backup for each place, and shows the first.
-async fn back_up(context: &Context, client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
+pub(super) async fn back_up(context: &Context, client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     let backup = |place| {
         OperationSpec::Backup(Backup {
             volumes: form.optional("volume").into_iter().collect(),
@@ -267,7 +267,7 @@ fn place_refusal(error: Error) -> Refusal {
     }
 }
 
-async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
+pub(super) async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     let (repository, access) = repository(form)?;
     let refusal = |error| place_refusal(of_workflow(error));
     if form.act() == "introduce" {

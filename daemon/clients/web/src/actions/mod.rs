@@ -5,9 +5,11 @@ mod app;
 mod app_settings;
 pub(crate) mod backups;
 mod board;
+mod board_settings;
 pub(crate) mod compose;
 mod devices;
 pub(crate) mod files;
+mod first_steps;
 mod git;
 mod household;
 mod new_board;
@@ -117,6 +119,7 @@ pub(crate) async fn act(context: &Context, target: &str, form: &Fields) -> Resul
         ["act", "storage"] => Box::pin(storage::on_storage(context, form)).await,
         ["act", "disks", id] => Box::pin(storage::on_disk(context, id, form)).await,
         ["act", "backups"] => Box::pin(backups::act(context, form)).await,
+        ["act", "first-steps"] => Box::pin(first_steps::act(context, form)).await,
         ["act", "files"] => Box::pin(files::act(context, form)).await,
         ["act", "alerts"] => Box::pin(alerts::act(context, form)).await,
         ["act", "household"] => Box::pin(household::choose(context, form)).await,

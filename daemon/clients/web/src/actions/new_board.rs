@@ -1,15 +1,34 @@
-//! The files for the card of a further board.
+//! A further board: its adoption, or the files for its card.
 
 use super::Context;
 use crate::form::{Fields, Reply};
-use crate::refusal::{Refusal, at};
+use crate::refusal::{Refusal, at, by_reason};
 use card::{Card, Wifi};
+use management::adoption::Adoption;
 use management::api;
-use model::errdefs::Error;
+use model::errdefs::{Error, Reason};
 use model::{Hidden, KeyStatus, Node};
 
 /// The form's fields, which have the names of their keys on the card.
 const FIELDS: [&str; 5] = ["hostname", "ssh-keys", "ssid", "passphrase", "country"];
+
+pub(super) async fn blink_code(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    context.engine.call(api::blink_code(form.required("arrival")?)).await?;
+    Ok("Its green light shows the code for three minutes.".into())
+}
+
+pub(super) async fn adopt(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    let adoption = Adoption {
+        name: form.required("name")?.to_owned(),
+        secret: Hidden::new(form.raw("secret").to_owned()),
+    };
+    let adopted = context.engine.call(api::adopt(form.required("arrival")?, &adoption)).await;
+
+    let fields = [(Reason::InvalidName, "name"), (Reason::InvalidSecret, "secret")];
+    let note = adopted.map_err(|error| by_reason(error, &fields, None))?.release_note;
+    let message = format!("{} is adopted, and joins within a minute. {}", adoption.name, note.unwrap_or_default());
+    Ok(message.trim_end().into())
+}
 
 /// The join key by itself, or `bramble.toml` with it.
 pub(super) async fn download(context: &Context, form: &Fields) -> Result<Reply, Refusal> {

@@ -20,6 +20,7 @@ async function send(form, button, agreed = "") {
     // Older phones omit the submitter.
     body.append(button.name, button.value);
     body.append("agreed", agreed);
+    if (body.has("now")) body.set("now", new Date().toISOString());
     appendEdits(form, body);
     editedSinceSent.delete(form);
     const [title, at, hadFocus] = [page.querySelector("h1")?.textContent ?? "", location.hash, document.activeElement === button];

@@ -51,8 +51,12 @@ pub(super) fn list(view: &View<'_>, apps: &[App<'_>]) -> Markup {
         @if apps.len() >= MANY { input #search type="search" aria-label="Search the apps" placeholder="Search" autocapitalize="none"; }
         @if view.may_deploy() { a.button.first href="#/add" { "Add an app" } }
     };
+    let first_steps = super::first_steps::panel(view, apps);
     html! {
+        // The boards belong together before anything is set up.
+        @if let Some(panel) = &first_steps { (super::arrivals::panel(view)) (panel) }
         (computer::picture(view, apps, &statuses, &used))
+        @if first_steps.is_none() { (super::arrivals::panel(view)) }
         (conditions::section(view, "attention", true, &|condition| condition.is_warning() && !is_on_card(condition)))
         (head("Apps", None, beside))
         @if apps.is_empty() { (suggestions(view)) } @else {
@@ -63,7 +67,7 @@ pub(super) fn list(view: &View<'_>, apps: &[App<'_>]) -> Markup {
         }
         (activity::under_way(view))
         (trust::note())
-        @if let Some(steps) = first_steps(view) { (steps) }
+        @if first_steps.is_none() && let Some(steps) = precautions(view) { (steps) }
         (conditions::section(view, "hints", true, &|condition| !condition.is_warning()))
         (notes::bring_back())
     }
@@ -123,7 +127,7 @@ pub(super) fn open_link(title: &str, url: &str) -> Markup {
 }
 
 /// What a safe cluster needs; none once it has all of it.
-fn first_steps(view: &View<'_>) -> Option<Markup> {
+fn precautions(view: &View<'_>) -> Option<Markup> {
     if !view.is_admin() {
         return None;
     }

@@ -55,7 +55,9 @@ pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
                 (repository::choices(view, BackupPlace::Second))
             }
         }
-        ["key"] => repository::key(view),
+        ["key"] => repository::key(view, "#/backups"),
+        // From the first steps, which go on at the first place.
+        ["key", "first"] => repository::key(view, "#/apps"),
         ["volume", name, rest @ ..] => {
             html! { (head(&format!("Backups of {}", view.volume_name(name)), ABOVE, html! {})) (volume(view, name, rest)) }
         }

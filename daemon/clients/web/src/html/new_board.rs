@@ -14,21 +14,28 @@ pub(super) fn place(view: &View<'_>) -> Markup {
     html! {
         (head("Add a board", ABOVE, html! {}))
         ol.card.numbered {
-            li { p { "Write Bramble's image to a card, for example with Raspberry Pi Imager. Skip Imager's customisation." } }
-            li {
-                p { "Download the board's settings. Keep that file secret: it gives full access to the cluster." }
-                @if view.is_admin() { (settings(view, cluster, number)) } @else { p.quiet { "An administrator can download it here." } }
-            }
-            li {
-                p {
-                    "Insert the card into your computer again, and copy " code { "bramble.toml" } " to the drive BRAMBLE, in place of the \
-                    file there. If the computer offers to format the card, decline. Then delete the download."
-                }
-            }
-            li { p { "Put the card into the board, and connect it to the same network. It joins by itself within a few minutes." } }
+            li { p { "Write Bramble's image to a card with Raspberry Pi Imager. A board with a network cable needs no customisation." } }
+            li { p { "Put the card into the board, connect it to the same network, and then to the power." } }
+            li { p { "After a few minutes, the board appears here. Adopt it." } }
         }
+        (super::arrivals::panel(view))
         p role="status" { "The cluster has " (count(view.state.nodes.len(), "board")) " now." }
-        @if view.is_admin() { (fold("flash", "With hardware/flash instead …", flash(cluster, number))) }
+        @if view.is_admin() {
+            (fold("by-file", "With a file on its card instead …", by_file(view, cluster, number)))
+            (fold("flash", "With hardware/flash instead …", flash(cluster, number)))
+        }
+    }
+}
+
+/// For a board whose announcement can't reach the cluster, or whose light can't be seen.
+fn by_file(view: &View<'_>, cluster: &str, number: usize) -> Markup {
+    html! {
+        p { "Download the board's settings. Keep that file secret: it gives full access to the cluster." }
+        (settings(view, cluster, number))
+        p {
+            "Copy " code { "bramble.toml" } " to the card's drive BRAMBLE, in place of the file there. If the computer offers to \
+            format the card, decline. Then delete the download, and start the board. It joins by itself."
+        }
     }
 }
 

@@ -168,7 +168,8 @@ pub(crate) fn choice_of_cluster(all: &[Snapshot], access: &Value, zone: &str) ->
     }
 }
 
-pub(super) fn key(view: &View<'_>) -> Markup {
+/// The recovery sheet. `next`: the link that its button follows.
+pub(super) fn key(view: &View<'_>, next: &str) -> Markup {
     html! {
         (head("The key of your backups", ABOVE, html! {}))
         div.card {
@@ -182,7 +183,7 @@ pub(super) fn key(view: &View<'_>) -> Markup {
                 }
                 Err(note) => (note),
             }
-            a.button.first href="#/backups" { "I have written it down" }
+            a.button.first href=(next) { "I have written it down" }
         }
     }
 }

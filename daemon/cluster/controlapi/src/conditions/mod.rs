@@ -61,6 +61,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     );
     all.extend(waits);
     all.extend(room::conditions(&cluster.balance()));
+    all.extend(crate::board_settings::conditions(cluster));
     all.extend(apps::conditions(cluster));
     all.extend(git_links::conditions(cluster));
     all.extend(image_updates::conditions(cluster));
@@ -99,6 +100,7 @@ pub fn merge(mut own: Vec<Condition>, mut of_cluster: Vec<Condition>, own_id: &s
             || matches!(
                 condition.kind,
                 ConditionKind::ManagerUnreachable
+                    | ConditionKind::SettingsFailed
                     | ConditionKind::BoardCrowded
                     | ConditionKind::BoardUnderused
             )

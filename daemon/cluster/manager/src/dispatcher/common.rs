@@ -4,9 +4,11 @@ use crate::reported_state::{heartbeat_period, session_pace};
 use controlapi::alerts;
 use controlapi::image_names::{self, Access};
 use model::alert::{AlertFallback, Alerting};
-use model::{Node, ReplicatedVolume};
+use model::board_settings::{BoardSettings, LiveOrder};
+use model::{Node, NodeId, ReplicatedVolume};
 use rpc::proto::{self, from_leader::Message};
 use state::{Kind as _, View};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// What all nodes are told alike.
@@ -26,6 +28,8 @@ pub(super) struct Common {
     standing: proto::Standing,
     floating_address: proto::FloatingAddress,
     settings: model::Labels,
+    board_settings: Option<Arc<BoardSettings>>,
+    shared_keys: Vec<String>,
 }
 
 impl Common {
@@ -38,6 +42,8 @@ impl Common {
             alert_fallback: alerts::fallback(view),
             manager_start: controlapi::standby::manager_start(view),
             volume_names: view.volumes().map(|volume| volume.spec.name.clone()).collect(),
+            board_settings: controlapi::board_settings::stored(view).cloned(),
+            shared_keys: controlapi::board_settings::shared_keys(view),
             trust: trust(view),
             standing: crate::standing(view),
             floating_address: floating_address(view).unwrap_or_default(),
@@ -48,10 +54,20 @@ impl Common {
         }
     }
 
+    /// A node's SSH keys and time servers.
+    pub fn live_settings(&self, node: &NodeId) -> LiveOrder {
+        let settings = self.board_settings.as_ref().map(|settings| settings.live_for(node));
+        LiveOrder {
+            settings: settings.unwrap_or_default(),
+            shared_keys: self.shared_keys.clone(),
+        }
+    }
+
     /// True if it is the same by both views.
     pub fn is_unchanged(old: &View, new: &View) -> bool {
         old.cluster() == new.cluster()
             && Node::table(old).ptr_eq(Node::table(new))
+            && BoardSettings::table(old).ptr_eq(BoardSettings::table(new))
             && Alerting::table(old).ptr_eq(Alerting::table(new))
             && ReplicatedVolume::table(old).ptr_eq(ReplicatedVolume::table(new))
     }

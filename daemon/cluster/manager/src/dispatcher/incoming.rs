@@ -38,6 +38,7 @@ pub(super) async fn run(
                 raft_report.raft_id = Some(heartbeat.raft_id).filter(|id| *id != 0);
                 raft_report.lost = Some(heartbeat.lost).filter(|id| *id != 0);
                 note_time(inner, node, heartbeat.time_ms);
+                inner.board_clocks.note(node, &heartbeat);
                 inner.reported.take_conditions(node, &heartbeat.conditions);
                 match unfit(&heartbeat.unfit) {
                     Ok(now) => unfit_now = now,

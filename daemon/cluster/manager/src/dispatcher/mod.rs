@@ -13,6 +13,7 @@
 
 mod assignment_messages;
 mod assignments;
+pub mod board_clocks;
 mod common;
 mod confirmation;
 pub mod feed;

@@ -118,14 +118,19 @@ pub(super) async fn send(out: &Out, message: from_leader::Message) -> Result<(),
     sent.map_err(|_| Status::cancelled("gone"))
 }
 
-/// Sends the leader's heartbeats, which also say how far the node's clock is ahead of the others.
+/// Sends the leader's heartbeats, which also say how far the node's clock is ahead of the others, and which time it is to take.
 pub(super) async fn heartbeats(inner: &ManagerContext, node: &NodeId, pace: Pace, out: &Out) -> Status {
     let mut ticks = tokio::time::interval(pace.heartbeat());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
         let ahead_ms = inner.reported.ahead_ms(node);
-        let heartbeat = from_leader::Message::LeaderHeartbeat(proto::LeaderHeartbeat { ahead_ms });
+        let (best_time, best_board) = inner.board_clocks.advice(node, || inner.store.view()).unzip();
+        let heartbeat = from_leader::Message::LeaderHeartbeat(proto::LeaderHeartbeat {
+            ahead_ms,
+            best_time_ms: best_time.map(model::Timestamp::as_millisecond),
+            best_board: best_board.unwrap_or_default(),
+        });
         if let Err(status) = send(out, heartbeat).await {
             return status;
         }
@@ -140,6 +145,7 @@ struct SentState {
     common: Option<Arc<Common>>,
     role: Option<proto::Role>,
     join_key: Option<Hidden<String>>,
+    board_settings: Option<model::board_settings::LiveOrder>,
     /// Copies of replicated volumes, and whether the list was confirmed.
     volumes: Option<(Vec<VolumeAssignment>, bool)>,
     image_names: Option<(Table<ImageName>, Access)>,
@@ -169,6 +175,7 @@ impl SentState {
         messages.extend(common.messages_since(before.as_deref()));
         messages.extend(self.update_join_key(view, node));
         messages.extend(update_alert_fallback(before.as_deref(), common, node));
+        messages.extend(self.update_board_settings(common, node));
         messages.extend(self.update_image_names(view, node, common));
         let role = proto::Role {
             // It has a number until it is out of the quorum: to close its store before would lose its vote.
@@ -229,6 +236,20 @@ impl SentState {
         let message = volumes::message(&assigned.0, &volumes::gone(view, &node.id), assigned.1);
         self.volumes = Some(assigned);
         Some(from_leader::Message::Volumes(message))
+    }
+
+    fn update_board_settings(&mut self, common: &Common, node: &Node) -> Option<from_leader::Message> {
+        node.description.settings.as_ref()?;
+        let order = common.live_settings(&node.id);
+        if self.board_settings.as_ref() == Some(&order) {
+            return None;
+        }
+
+        let message = proto::BoardSettings {
+            order: rpc::encode(&order),
+        };
+        self.board_settings = Some(order);
+        Some(from_leader::Message::BoardSettings(message))
     }
 }
 

@@ -225,11 +225,17 @@ impl Parts {
     async fn found_by_card(&self, cluster: String) -> anyhow::Result<()> {
         let config = &self.node.config;
         let join_key = self.node.join_key_text.borrow().clone();
+
+        // Only a founder records Imager's password, so clusters of earlier releases don't gain it.
+        let mut spec = config.cluster_spec(ClusterSpec::default());
+        let record = join_key.as_ref().and_then(model::imager_password::record);
+        model::settings::IMAGER_PASSWORD.set(&mut spec, record);
+
         let founding = Founding {
             name: cluster,
             join_key,
             description: self.engine.describe().await?,
-            spec: config.cluster_spec(ClusterSpec::default()),
+            spec,
             pools: config.address_pool.iter().cloned().collect(),
             ..Founding::new(self.node.board.key.clone(), self.node.address())
         };

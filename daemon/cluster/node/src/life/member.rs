@@ -101,8 +101,10 @@ impl Parts {
             raft_numbers: self.quorum.raft_numbers.subscribe(),
             tls: node.tls_info.clone(),
             join_key_id: self.join_keys.saved_id(),
+            settings: node.settings_report.subscribe(),
             conditions: node.conditions.subscribe(),
             clock_ahead,
+            clock_sync: node.clock_sync.clone(),
             turns: node.turns.clone(),
         };
         self.tasks.send_replace(Some(tasks.clone()));

@@ -6,7 +6,7 @@
 //! stay, a condition tells the user what to do. The abandoned membership is set aside for `bramble membership`.
 //!
 //! A board with a mistyped join key founds a cluster alone if it starts first, and locks the other boards out. It reports that, and
-//! abandons the cluster once the key on its card is corrected.
+//! abandons the cluster once the key on its card is corrected, or the card is that of another cluster.
 
 use super::Parts;
 use crate::candidates::reach;
@@ -44,10 +44,12 @@ impl Parts {
             let others = self.other_members(&seen).await;
             two_since = (!others.is_empty()).then(|| two_since.unwrap_or_else(Instant::now));
             let two_for = two_since.map_or(Duration::ZERO, |since| since.elapsed());
-            let is_corrected = self.managed_by_card().is_some() && card_has_other_join_key(&self.node);
+            let has_other_key = self.managed_by_card().is_some() && card_has_other_join_key(&self.node);
+            let is_corrected = has_other_key || self.card_has_other_cluster();
             // A configured number of founding boards is the user's explicit choice.
             let yields = self.node.config.boards.is_none()
                 && gives_way(&self.node.board.key, &others, two_for >= TURN_TIMEOUT);
+            let leads = self.node.store().is_some_and(|store| store.status().borrow().is_leader);
             if (is_corrected || yields) && self.close_unused_store().await {
                 tracing::info!(
                     is_corrected,
@@ -59,6 +61,8 @@ impl Parts {
             self.report_kept_out(&self.kept_out(&seen).await);
             tokio::select! {
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
+                // A store can only be judged once its board leads.
+                () = self.comes_to_lead(), if is_corrected && !leads => {}
                 Ok(()) = peers.changed() => {}
             }
         }
@@ -82,6 +86,17 @@ impl Parts {
             .collect();
         let members = join_all(asked).await.into_iter().flatten();
         members.filter(|member| member.cluster != own).collect()
+    }
+
+    async fn comes_to_lead(&self) {
+        self.leader_of(single_node::is_swarm, || true).await;
+    }
+
+    /// True if the card has the name and the key of another cluster, as after an adoption.
+    fn card_has_other_cluster(&self) -> bool {
+        let (saved, config) = (self.membership.get(), &self.node.config);
+        let is_other = |card: &str| !card.eq_ignore_ascii_case(&saved.cluster);
+        saved.by_card() && config.forms() && config.cluster.as_deref().is_some_and(is_other)
     }
 
     /// The store of the cluster that this board's card means, if the board is a manager there.

@@ -12,6 +12,7 @@ use super::reports::{Reports, must_be_stored, newer};
 use super::task_index::TaskIndex;
 use crate::scheduler::NodeInfo;
 use management::{App, Operation};
+use model::board_settings::BoardSettings;
 use model::{
     Config, LocalVolume, MarkRecord, Network, NetworkId, Node, NodeId, NodeState, ReplicatedVolume, Secret,
     Service, ServiceId, Task, TaskId, Timestamp,
@@ -117,6 +118,7 @@ impl PlanCache {
             || *image_checks != reports.image_checks
             || *release != reports.release
             || Secret::table(&old_view) != Secret::table(view)
+            || BoardSettings::table(&old_view) != BoardSettings::table(view)
             || (drained, volumes, inventories, steps)
                 != (
                     &reports.drained,

@@ -4,6 +4,7 @@
 //! store is decided once, at the end, by `finish`.
 
 mod apps;
+mod board_settings;
 mod data;
 mod due;
 mod edits;
@@ -22,6 +23,7 @@ use crate::draft::writers::Planner;
 use crate::draft::{PlanCache, Reason, Reports, Subject};
 use jiff::SignedDuration;
 use management::rollout::TriedRelease;
+use model::board_settings::BoardSettings;
 use model::{
     Ailment, Availability, Cluster, Network, NetworkId, Node, NodeId, NodeState, ReplicatedVolume, Service,
     ServiceId, Task, TaskId, TaskState, Timestamp,
@@ -47,6 +49,7 @@ pub struct Draft<'a> {
     /// The secrets of backups whose labels were changed.
     edited_places: BTreeMap<model::BackupPlace, settings::EditedPlace>,
     tried_releases: Table<TriedRelease>,
+    board_settings: Table<BoardSettings>,
     /// Made in this plan, by service.
     new_tasks: BTreeMap<ServiceId, usize>,
     /// Their sum.
@@ -115,6 +118,7 @@ impl<'a> Draft<'a> {
             committed: Service::table(view).clone(),
             edited_places: BTreeMap::new(),
             tried_releases: TriedRelease::table(view).clone(),
+            board_settings: BoardSettings::table(view).clone(),
             new_tasks: BTreeMap::new(),
             all_new_tasks: 0,
             edits: 0,

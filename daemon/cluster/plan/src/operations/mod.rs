@@ -9,6 +9,7 @@ mod apps;
 pub(crate) mod automatic;
 mod backups;
 pub(crate) mod balance;
+mod board_settings;
 pub(crate) mod boards;
 mod claims;
 mod disaster_recovery;
@@ -35,6 +36,7 @@ mod updates;
 
 pub(crate) use absence::absent_board;
 pub use backups::volumes_saved_by;
+pub use board_settings::why_without_settings;
 pub use boards::plan_departure;
 pub use disaster_recovery::{
     RecoveryInput, RecoveryWay, RestoringBoard, complete_recovery, place_volumes, prepare_recovery,
@@ -80,6 +82,7 @@ enum Next {
 fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcome>) -> Result<Next, Failure> {
     match operation.spec.clone() {
         OperationSpec::Balance(spec) => balance::next(draft, operation, &spec),
+        OperationSpec::ApplySettings(spec) => board_settings::next(draft, operation, &spec, outcome),
         OperationSpec::Board(spec) => boards::next(draft, operation, &spec, outcome),
         OperationSpec::PrepareShutdown => Ok(boards::shutdown::next(draft, operation)),
         OperationSpec::Import(spec) => imports::next(operation, spec, outcome),
@@ -132,6 +135,10 @@ fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
         }
         OperationSpec::ProtectApp(_) => {
             apps::protect::undo(draft, operation);
+            Vec::new()
+        }
+        OperationSpec::ApplySettings(spec) => {
+            board_settings::undo(draft, operation, spec);
             Vec::new()
         }
         OperationSpec::Board(spec) => boards::undo(draft, operation, spec),
@@ -190,6 +197,7 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<Notice, String>
     claims::check(draft, None, &claims::locks_of_spec(draft, spec)).map_err(Conflict::refusal)?;
     match spec {
         OperationSpec::Balance(spec) => balance::check(draft, spec),
+        OperationSpec::ApplySettings(spec) => board_settings::check(draft, spec),
         OperationSpec::Board(spec) => boards::check(draft, spec),
         OperationSpec::PrepareShutdown => boards::shutdown::check(draft),
         OperationSpec::Import(spec) => imports::check(draft, spec),
@@ -250,6 +258,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     updates::apply(draft);
     system::releases::apply(draft);
     system::releases::remember(draft);
+    board_settings::upkeep::apply(draft);
     history::trim(draft);
 }
 

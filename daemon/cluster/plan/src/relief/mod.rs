@@ -80,6 +80,7 @@ fn is_moving_data(view: &View) -> bool {
                 one.spec,
                 OperationSpec::Balance(_)
                     | OperationSpec::Board(_)
+                    | OperationSpec::ApplySettings(_)
                     | OperationSpec::MoveApp(_)
                     | OperationSpec::Move(_)
                     | OperationSpec::MoveReplicated(_)

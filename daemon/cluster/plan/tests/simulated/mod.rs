@@ -11,6 +11,7 @@ pub mod disks;
 mod effort;
 pub mod laws;
 pub mod recorded_marks;
+pub mod settings;
 pub mod spec;
 pub mod volumes;
 

@@ -26,6 +26,8 @@ pub enum LedState {
     Attention,
     /// Somebody looks for this board: mostly on, with a short gap twice a second.
     Found,
+    /// No light, between the flashes of a code.
+    Dark,
 }
 
 /// A trigger of the kernel's and what is written to its files.
@@ -41,6 +43,7 @@ impl LedState {
             Self::Trouble => ("timer", &[("delay_on", "100"), ("delay_off", "100")]),
             Self::NoNetwork => ("timer", &[("delay_on", "100"), ("delay_off", "900")]),
             Self::Attention => ("timer", &[("delay_on", "2000"), ("delay_off", "2000")]),
+            Self::Dark => ("none", &[("brightness", "0")]),
             Self::Found => ("timer", &[("delay_on", "400"), ("delay_off", "100")]),
         }
     }
@@ -49,7 +52,7 @@ impl LedState {
     fn plain(self) -> &'static str {
         match self {
             Self::Member | Self::Manager | Self::Found => "1",
-            Self::Idle | Self::Searching | Self::Trouble | Self::NoNetwork | Self::Attention => "0",
+            Self::Idle | Self::Searching | Self::Trouble | Self::NoNetwork | Self::Attention | Self::Dark => "0",
         }
     }
 }

@@ -11,7 +11,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A physical interface.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Link {
+pub(crate) struct Link {
     pub name: String,
     pub is_wireless: bool,
     /// True if a cable is plugged in, or the radio has joined a network.
@@ -25,7 +25,7 @@ pub(super) struct Link {
 
 /// How far an interface's best address reaches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Reach {
+pub(crate) enum Reach {
     /// No address but IPv6's link-local one, which every interface has.
     #[default]
     None,
@@ -45,7 +45,7 @@ impl Reach {
 }
 
 /// All addresses of the board, with their interfaces' names; none if the kernel does not answer.
-pub(super) fn addresses() -> Option<Vec<(String, IpAddr)>> {
+pub(crate) fn addresses() -> Option<Vec<(String, IpAddr)>> {
     let with_name = |interface: nix::ifaddrs::InterfaceAddress| {
         let address = interface.address?;
         let v4 = address.as_sockaddr_in().map(|address| address.ip().into());
@@ -57,7 +57,7 @@ pub(super) fn addresses() -> Option<Vec<(String, IpAddr)>> {
 
 /// The physical ones of the interfaces. Their names come from the kernel's folder and from `addresses`, because a board with hundreds of
 /// containers has more interfaces than [`Files::names`] lists.
-pub(super) fn read(files: &Files, addresses: &[(String, IpAddr)]) -> Vec<Link> {
+pub(crate) fn read(files: &Files, addresses: &[(String, IpAddr)]) -> Vec<Link> {
     let listed = files.names("sys/class/net").into_iter();
     let mut reaches: BTreeMap<String, Reach> = listed.map(|name| (name, Reach::None)).collect();
     for (name, address) in addresses {

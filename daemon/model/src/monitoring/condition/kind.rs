@@ -105,6 +105,8 @@ kinds! {
     DiskConflict = "disk-conflict", Warning;
     /// The board's settings have a mistake.
     Settings = "settings", Warning;
+    /// The cluster's settings have failed their trial on the board.
+    SettingsFailed = "settings-failed", Warning;
     /// The last system update failed, or the card does not say which system starts.
     SystemUpdate = "system-update", Warning;
     /// A file of the state folder was damaged.

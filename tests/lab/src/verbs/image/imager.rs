@@ -1,102 +1,98 @@
-//! Cards as Raspberry Pi Imager writes them, with nothing typed on a board: boards with one person's cards become a cluster, and a
-//! board with somebody else's stays out of it.
+//! The tutorial, with cards as Raspberry Pi Imager writes them and a browser. No card has an SSH key.
 
-use anyhow::{Context, Result};
+use std::fs;
+
+use anyhow::Result;
+use e2e::browser::Browser;
+use e2e::tutorial::{HASH, RETYPED_HASH, Reader, code_on};
 use lab::Stopwatch;
-use machine::{Hardware, Machine, Site};
+use machine::{Hardware, Machine, Registry, Site};
 
 use super::{
     Task,
-    checks::{PAGE, create, fetched, keep, load_image, log_of, reachable, running},
-    cluster::sees,
+    checks::{BOOT, keep, log_of},
     story::StepReport,
 };
 
-const BOARDS: usize = 3;
-
-/// The hash that Imager makes of a password when it is typed, and writes on every card from then on.
-const OWNERS: &str = "$y$j9T$gZq0ZtPbUvFhX2mSxQ1Ld0$kU1rJ6yGm8cWnE3vTqYb5oHs7aRfDi2LpXz9uKe4MN1";
-/// Of somebody else, who has chosen the same user name.
-const STRANGERS: &str = "$y$j9T$r7TnC4wBkEoVi9sHy2Mf.1$Qd3xPz8LuJg5aRt0vNc6mSb1eWfYhKi7oTqXpU4ZlG2";
+/// Stands in for nginx.
+const SERVER: &str =
+    "trap 'exit 0' TERM QUIT; /usr/bin/busybox httpd -f -p 80 -h /usr/share/nginx/html & wait";
 
 pub fn imager(task: &Task, story: &mut StepReport) -> Result<()> {
     let mut site = Site::new("image-imager")?;
+    let mirror = site.start_mirror()?;
+    mirror.add_busybox("library/nginx", "1.27", SERVER)?;
+
     let since = Stopwatch::now();
-    for number in 1..=BOARDS {
+    for (number, hash) in [(1, HASH), (2, HASH), (3, RETYPED_HASH)] {
         // One after another, as a person does it. All at once would take a busy host more than the 300 s that the watchdog allows.
-        let machine = add(task, &mut site, number, OWNERS)?;
+        let machine = add(task, &mut site, number, hash)?;
         machine.power_on()?;
-        story.step(
-            &format!("home-{number} lets its owner in"),
-            &machine.log(),
-            || reachable(machine),
-        )?;
+        story.step(&format!("home-{number} shows its page"), &machine.log(), || {
+            machine.expect("Web page", BOOT)
+        })?;
     }
+
     let log = log_of(&site);
-    let machines = site.machines();
-    story.step("they are one cluster", &log, || {
-        machines.iter().try_for_each(|machine| sees(machine, BOARDS))
+    let hosts = format!("MAP home-1.local 127.0.0.1:{}", site.machines()[0].page_port()?);
+    let mut reader = story.step("Imager's password opens the page", &log, || {
+        Reader::sign_in(Browser::for_machines(&hosts)?, "http://home-1.local:2378/")
+    })?;
+    story.step("the board with the retyped password is adopted", &log, || {
+        reader.adopt_by_password("home-3")?;
+        reader.sees_boards(3)
     })?;
     story.note(format!("one cluster {:.0} s after power on", since.seconds()));
 
-    let fourth = BOARDS + 1;
-    add(task, &mut site, fourth, STRANGERS)?.power_on()?;
-    let (owners, stranger) = site.machines().split_at(BOARDS);
-    let stranger = &stranger[0];
     story.step(
-        "a stranger's board has a cluster of its own",
-        &stranger.log(),
+        "the cluster gets a name, and a USB disk for backups",
+        &log,
+        || reader.name_and_disk(),
+    )?;
+    story.step("an app starts, and gets a file", &log, || {
+        reader.start_the_app("nginx:1.27")
+    })?;
+    story.step("a backup brings the deleted file back", &log, || {
+        reader.back_up_and_restore()
+    })?;
+
+    let untouched = site.add_with(&task.image, Hardware::ONE_OF_SEVERAL, &[])?;
+    untouched.power_on()?;
+    story.step(
+        "an untouched card is adopted by the code on its screen",
+        &untouched.log(),
         || {
-            reachable(stranger)?;
-            sees(stranger, 1)
+            let code = untouched.wait_for("its code", BOOT, || {
+                code_on(&String::from_utf8_lossy(&fs::read(untouched.log())?)).map(Some)
+            })?;
+            reader.adopt_by_code(|| Ok(code))?;
+            reader.sees_boards(4)?;
+            reader.browser.sees("home-4")
         },
     )?;
-    story.step("a service of three runs on the owner's boards", &log, || {
-        load_image(&owners[0])?;
-        create(
-            &owners[0],
-            "web",
-            &["--replicas", "3", "--publish", "8080:80"],
-            PAGE,
-        )?;
-        running(&owners[0], "web", BOARDS)?;
-        owners.iter().try_for_each(|board| fetched(board, 8080).map(drop))
-    })?;
-    story.step("the stranger's board is still by itself", &log, || {
-        sees(stranger, 1)?;
-        owners.iter().try_for_each(|board| sees(board, BOARDS))
-    })?;
-    story.step("it gets in when it is asked", &log, || {
-        asked_in(&owners[0], stranger)?;
-        sees(&owners[0], fourth)
-    })?;
     keep(task, &site)
 }
 
-/// A machine with a card that says what Imager asks a person for, and nothing else.
-fn add<'a>(task: &Task, site: &'a mut Site, number: usize, password: &str) -> Result<&'a mut Machine> {
-    let key = site.public_key()?;
+/// A machine with a card that has what Imager asks a person for. The LAN has no Docker Hub, so the card also names a mirror.
+fn add<'a>(task: &Task, site: &'a mut Site, number: usize, hash: &str) -> Result<&'a mut Machine> {
     let preseed = format!(
-        "config_version = \"1.0\"\n\n[system]\nhostname = \"home-{number}\"\n\n[user]\nname = \"anna\"\npassword = \"{password}\"\n\
-         password_encrypted = true\ngroups = [\"sudo\"]\n\n[ssh]\nenabled = true\npassword_authentication = false\n\
-         authorized_keys = [\n  \"{key}\",\n]\n\n[locale]\nkeymap = \"de\"\ntimezone = \"Europe/Berlin\"\n"
+        "config_version = \"1.0\"\n\n[system]\nhostname = \"home-{number}\"\n\n[user]\nname = \"anna\"\npassword = \"{hash}\"\n\
+         password_encrypted = true\ngroups = [\"sudo\"]\n\n[locale]\nkeymap = \"de\"\ntimezone = \"Europe/Berlin\"\n"
     );
-    // Imager adds the country's Wi-Fi rules to the second file. On this partition it has no effect.
-    let files: [(&str, &[u8]); 2] = [
+    let settings = format!(
+        "registry-mirror = \"http://{0}\"\ninsecure-registries = [\"{0}\"]\n",
+        Registry::ADDRESS
+    );
+    // Imager adds the country's Wi-Fi rules to cmdline.txt. On this partition it has no effect.
+    let files: [(&str, &[u8]); 3] = [
         ("rpi-preseed.toml", preseed.as_bytes()),
         ("cmdline.txt", b" cfg80211.ieee80211_regdom=DE"),
+        ("bramble.toml", settings.as_bytes()),
     ];
-    site.add_with(&task.image, Hardware::ONE_OF_SEVERAL, &files)
-}
 
-/// Takes a board out of its own cluster and into another one, by the commands that a person types for that.
-fn asked_in(manager: &Machine, board: &Machine) -> Result<()> {
-    let said = manager.docker(&["swarm", "join-token", "worker"]).ok()?;
-    let join = said
-        .lines()
-        .map(str::trim)
-        .find(|line| line.starts_with("docker swarm join "));
-    let join = join.with_context(|| format!("docker swarm join-token says {said:?}"))?;
-    board.docker(&["swarm", "leave", "--force"]).ok()?;
-    board.sh(join).ok().map(drop)
+    let hardware = Hardware {
+        has_usb_disk: number == 1,
+        ..Hardware::ONE_OF_SEVERAL
+    };
+    site.add_with(&task.image, hardware, &files)
 }

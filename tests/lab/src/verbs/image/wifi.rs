@@ -12,14 +12,14 @@ use super::{
     story::StepReport,
 };
 
-const SSID: &str = "Küche 1";
-const PASSPHRASE: &str = "correct horse";
-const MISTYPED: &str = "corect horse";
+pub(super) const SSID: &str = "Küche 1";
+pub(super) const PASSPHRASE: &str = "correct horse";
+pub(super) const MISTYPED: &str = "corect horse";
 /// The key of [`SSID`] and [`PASSPHRASE`], as Raspberry Pi Imager derives it.
 const HASHED_KEY: &str = "2a52891f6f0b8d3069a85536f37b1d28080a5203da0f8bb9b6b20fe36055ff28";
 
 /// Lines of hostapd's configuration.
-const WPA2: &str = "wpa_key_mgmt=WPA-PSK";
+pub(super) const WPA2: &str = "wpa_key_mgmt=WPA-PSK";
 const MIXED: &str = "wpa_key_mgmt=WPA-PSK SAE\nieee80211w=1\nsae_require_mfp=1";
 const WPA3: &str = "wpa_key_mgmt=SAE\nieee80211w=2\nsae_pwe=1";
 
@@ -116,9 +116,14 @@ fn from_imager(task: &Task, story: &mut StepReport) -> Result<()> {
 
 /// Switches the board on, and plugs both radios in.
 fn start(machine: &mut Machine) -> Result<()> {
-    let hostapd = debian_for_boards("hostapd", &["hostapd"])?.join("usr/sbin/hostapd");
     machine.power_on()?;
     reachable(machine)?;
+    plug_radios(machine)
+}
+
+/// The radios are gone after a restart.
+pub(super) fn plug_radios(machine: &Machine) -> Result<()> {
+    let hostapd = debian_for_boards("hostapd", &["hostapd"])?.join("usr/sbin/hostapd");
     machine
         .feed("cat >/root/hostapd && chmod +x /root/hostapd", &hostapd)
         .ok()?;
@@ -126,7 +131,7 @@ fn start(machine: &mut Machine) -> Result<()> {
 }
 
 /// Starts the access point, or restarts it with other settings.
-fn access_point(machine: &Machine, security: &str, passphrase: &str) -> Result<()> {
+pub(super) fn access_point(machine: &Machine, security: &str, passphrase: &str) -> Result<()> {
     let script = format!(
         "systemctl stop hostapd\n\
          cat >/run/hostapd.conf <<END\n\

@@ -3,6 +3,7 @@
 mod alerts;
 mod app_stores;
 mod apps;
+mod board_settings;
 mod cluster;
 mod contexts;
 mod deployments;
@@ -52,6 +53,7 @@ pub fn routes_of_leader() -> Router<ApiState> {
         .merge(alerts::routes())
         .merge(app_stores::routes())
         .merge(apps::routes())
+        .merge(board_settings::routes())
         .merge(usage::routes())
         .merge(image_updates::routes())
         .merge(contexts::routes())

@@ -8,7 +8,7 @@
 //! | a node or its report | the slots of its tasks, and its slot in each global service; networks, volumes, apps, rebalancing |
 //! | a board's usage | the services whose coarse size has changed |
 //! | a network | networks; everything if it is the routing mesh's, or is renumbered |
-//! | a volume, an operation, a secret, a report on volumes, a registry's answer | volumes, and with them apps |
+//! | a volume, an operation, a secret, the boards' settings, a report on volumes, a registry's answer | volumes, and with them apps |
 //! | the cluster, the leader | everything |
 //!
 //! A rule that reads anything else has to call `Draft::retry`. The simulated tests compare plans with those of an empty cache.

@@ -20,7 +20,9 @@ pub(in crate::operations) fn locks_of_spec(draft: &Draft<'_>, spec: &OperationSp
     let app = spec.app().or(updated.map(|service| service.app()));
     let own = match spec {
         OperationSpec::Rehearse(_) => Some(Resource::Rehearsal),
-        OperationSpec::UpdateSystem(_) | OperationSpec::Board(_) => Some(Resource::System),
+        OperationSpec::UpdateSystem(_) | OperationSpec::Board(_) | OperationSpec::ApplySettings(_) => {
+            Some(Resource::System)
+        }
         OperationSpec::RestoreCluster(_) => Some(Resource::Schedule),
         _ => app.map(|name| Resource::App(name.to_owned())),
     };

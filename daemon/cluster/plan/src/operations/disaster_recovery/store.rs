@@ -97,6 +97,14 @@ pub fn prepare_recovery(
     let mut cluster = (**saved.cluster()?).clone();
     cluster.keys.as_mut()?.restore_id = Some(restore_id);
     changes.update(cluster);
+    // This board has taken the old manager's node, and must not get another board's fixed address with it.
+    if let Some(stored) = saved.all_board_settings().next().filter(|_| !input.is_same_card) {
+        let mut settings = (**stored).clone();
+        if let Some(own) = settings.exceptions.remove(&input.me) {
+            settings.exceptions.insert(old_manager.clone(), own);
+            changes.update(settings);
+        }
+    }
     // Among them is the backup that saved this store.
     for operation in saved.operations() {
         changes.remove((**operation).clone());

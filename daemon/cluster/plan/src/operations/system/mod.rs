@@ -57,7 +57,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &UpdateSystem) -> Result<Notice, St
     }
 }
 
-fn look(draft: &Draft<'_>) -> Cluster {
+pub(super) fn look(draft: &Draft<'_>) -> Cluster {
     let board = |node: &Node| {
         let board = ClusterNode::of(node);
         let tasks = || {
@@ -81,7 +81,7 @@ fn look(draft: &Draft<'_>) -> Cluster {
 }
 
 /// The names of the services that lack tasks.
-fn lacking(draft: &Draft<'_>) -> BTreeMap<ServiceId, String> {
+pub(super) fn lacking(draft: &Draft<'_>) -> BTreeMap<ServiceId, String> {
     let lacks = |service: &Service| {
         let wanted = || {
             draft
