@@ -62,7 +62,7 @@ fn await_listed(lab: &Lab, asked: &Board, text: &str) -> Result<()> {
 /// Plays the firmware and the radios until `is_over`, and returns the boards that have restarted, in order.
 fn play(lab: &Lab, boards: &mut [Appliance<'_>], is_over: impl Fn() -> bool) -> Result<Vec<String>> {
     let mut restarted = Vec::new();
-    lab.wait_for("the end of the trials", TIMEOUT * 4, || {
+    lab.wait_for("the end of the trials", TIMEOUT * 2, || {
         for appliance in boards.iter_mut() {
             if appliance.firmware()? {
                 restarted.push(appliance.board().name());
@@ -97,6 +97,13 @@ fn try_out(
             .map_err(|_| anyhow!("the command's thread panicked"))?;
         Ok((output, restarted))
     })
+}
+
+fn is_done(asked: &Board, title: &str) -> bool {
+    let listed = bramble(asked, &["operation", "ls"]).stdout;
+    listed
+        .lines()
+        .any(|line| line.contains(title) && line.contains("done"))
 }
 
 /// The leader, and the other boards in the order of their trials.
@@ -233,8 +240,9 @@ fn boot_settings_are_tried_board_by_board() -> Result<()> {
     })?;
 
     lab.part("a good one reaches all, the leader last", || {
-        let (output, restarted) = try_out(lab, boards, leader, &["overlays", "rpi-poe,poe_fan_temp0=65000"])?;
-        output.ok()?;
+        // The command ends with the leader's restart, and the operation goes on.
+        let (_, mut restarted) = try_out(lab, boards, leader, &["overlays", "rpi-poe,poe_fan_temp0=65000"])?;
+        restarted.extend(play(lab, boards, || is_done(others[0], "the boards' settings"))?);
         ensure!(
             restarted == [others[0], others[1], leader].map(Board::name),
             "{restarted:?}"
@@ -256,13 +264,7 @@ fn boot_settings_are_tried_board_by_board() -> Result<()> {
             lab::run(&mut appliance.bramble("slot set-primary A")?).ok()?;
             appliance.power_cycle()?;
 
-            let is_done = || {
-                let listed = bramble(lab.board(2), &["operation", "ls"]).stdout;
-                listed
-                    .lines()
-                    .any(|line| line.contains("settings of board-1") && line.contains("done"))
-            };
-            ensure!(play(lab, boards, is_done)? == ["board-1"]);
+            ensure!(play(lab, boards, || is_done(lab.board(2), "settings of board-1"))? == ["board-1"]);
             await_listed(lab, leader, "board-1 overlays cluster dtoverlay=rpi-poe")
         },
     )

@@ -187,7 +187,8 @@ impl Forms<'_> {
     /// A setting's form, folded below its value.
     fn setting(&self, name: SettingName, fields: Markup) -> Markup {
         let (absent, unset) = match self.node.is_empty() {
-            true => ("as on the cards", "Leave it to the cards"),
+            true if name == SettingName::Wifi => ("as on the cards", "Leave it to the cards"),
+            true => ("not set", "Remove the setting"),
             false => ("as for all boards", "Follow the settings of all boards"),
         };
         let summary = format!("{}: {} …", title(name), self.value(name).unwrap_or(absent));
