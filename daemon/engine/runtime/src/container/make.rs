@@ -252,8 +252,8 @@ impl Container {
         let created = ignore_exists(containers.create(request).await).map_err(status_error("container"))?;
         if created.is_some() {
             self.publish("create", &[]);
-        } else if self.task.is_standalone() {
-            // What is wanted of it may be something else by now.
+        } else if self.task.is_standalone() || !self.options.devices.is_empty() {
+            // What is wanted of it, or the numbers of its devices, may have changed.
             let request = UpdateContainerRequest {
                 container: Some(record),
                 update_mask: Some(FieldMask {
