@@ -171,7 +171,9 @@ fn random_id() -> String {
 
 /// Combines the kernel's boot ID and a file that a reboot removes: a change of either indicates a power cut.
 fn boot(run: &Path) -> anyhow::Result<String> {
-    let path = run.join("boot");
+    // In Bramble's image that name is taken by the initramfs's settings, which are the same in every boot.
+    let is_taken = std::fs::read_to_string(run.join("boot")).is_ok_and(|text| text.contains('='));
+    let path = run.join(if is_taken { "boot-id" } else { "boot" });
     let ours = match std::fs::read_to_string(&path) {
         Ok(ours) => ours,
         Err(_) => {
@@ -204,6 +206,18 @@ mod tests {
             std::fs::write(file, serial).unwrap();
             BoardIdentity::open(&self.state(), &self.0.path().join("run"), &root).unwrap()
         }
+    }
+
+    #[test]
+    fn the_file_of_the_images_initramfs_is_no_boot_id() {
+        let boot_of_image = || {
+            let run = tempfile::tempdir().unwrap();
+            std::fs::write(run.path().join("boot"), "SLOT=a\nROOT=2cd3e4f\n").unwrap();
+            let id = boot(run.path()).unwrap();
+            assert_eq!(boot(run.path()).unwrap(), id);
+            id
+        };
+        assert_ne!(boot_of_image(), boot_of_image());
     }
 
     #[test]
