@@ -7,8 +7,8 @@ use machine::{Hardware, Machine, Plugged, Site};
 
 use super::{
     Task,
-    checks::{BOOT, DEED, card_of, comes_up, keep, prints},
-    move_system::{SSD, SSD_BYTES, begin, ends, restart_with},
+    checks::{BOOT, DEED, comes_up, keep, prints},
+    move_system::{SSD, SSD_BYTES, begin, begin_and_stall, card, ends, restart_with},
     story::StepReport,
 };
 
@@ -22,7 +22,7 @@ const WRITER: &str = r"INSERT INTO rows SELECT coalesce(max(number), 0) + 1 FROM
 
 pub fn move_cuts(task: &Task, story: &mut StepReport) -> Result<()> {
     let (mut site, files) = (Site::new("image-move-cuts")?, tempfile::tempdir()?);
-    let machine = site.add(&task.image, Hardware::VIRT, &card_of("one", 1))?;
+    let machine = site.add(&task.image, Hardware::VIRT, &card())?;
     let log = machine.log();
     machine.add_ssd(SSD_BYTES)?;
     machine.power_on()?;
@@ -46,8 +46,7 @@ pub fn move_cuts(task: &Task, story: &mut StepReport) -> Result<()> {
         "a cut during the copy: the card, and the copy begins again",
         &log,
         || {
-            begin(machine)?;
-            prints(machine, "bramble operation ls", "copying the system")?;
+            begin_and_stall(machine)?;
             restart_with(machine, Plugged::BOTH)?;
             has_all_rows(machine, CARD)?;
             write(machine)

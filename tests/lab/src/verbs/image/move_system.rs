@@ -17,6 +17,7 @@ use super::{
 pub const SSD_BYTES: u64 = 6 << 30;
 pub const SSD: &str = "nvme0n1";
 const COMMAND: &str = "bramble board move-system $(hostname)";
+const UNIT: &str = "bramble-move-system";
 const NODE: &str = "docker info --format {{.Swarm.NodeID}}; cat /etc/machine-id";
 
 const ONLY_SSD: Plugged = Plugged {
@@ -30,7 +31,7 @@ pub fn move_system(task: &Task, story: &mut StepReport) -> Result<()> {
         has_usb_disk: true,
         ..Hardware::VIRT
     };
-    let machine = site.add(&task.image, hardware, &card_of("one", 1))?;
+    let machine = site.add(&task.image, hardware, &card())?;
     let log = machine.log();
     machine.add_ssd(SSD_BYTES)?;
     machine.plug_disks(Plugged {
@@ -110,7 +111,7 @@ pub fn move_system(task: &Task, story: &mut StepReport) -> Result<()> {
 pub fn move_update(task: &Task, story: &mut StepReport) -> Result<()> {
     let next = story.step("a bundle of the next version", "".as_ref(), updating::next)?;
     let mut site = Site::new("image-move-update")?;
-    let machine = site.add(&task.image, Hardware::VIRT, &card_of("one", 1))?;
+    let machine = site.add(&task.image, Hardware::VIRT, &card())?;
     let log = machine.log();
     machine.add_ssd(SSD_BYTES)?;
     machine.plug_disks(Plugged {
@@ -171,13 +172,12 @@ fn cancels(machine: &Machine) -> Result<()> {
     if std::env::var_os("BYHAND").is_some() {
         return Ok(());
     } // BYHAND
-    begin(machine)?;
-    prints(machine, "bramble operation ls", "copying the system")?;
+    begin_and_stall(machine)?;
     machine
         .sh("bramble operation cancel $(bramble operation ls | grep copying | cut -d ' ' -f 1)")
         .ok()?;
     machine
-        .sh("! systemctl is-active bramble-move-system")
+        .sh(&format!("! systemctl is-active {UNIT}"))
         .ok()
         .map(drop)
 }
@@ -200,6 +200,19 @@ pub fn begin(machine: &Machine) -> Result<()> {
         .sh(&format!("systemd-run {COMMAND} {SSD} --erase {code}"))
         .ok()
         .map(drop)
+}
+
+/// Starts a move, and stops its copy once the disk is formatted, as the copy takes only seconds here.
+pub fn begin_and_stall(machine: &Machine) -> Result<()> {
+    begin(machine)?;
+    let is_formatted = format!("grep -q {SSD}p1 /proc/$(systemctl show -P MainPID {UNIT})/mounts");
+    let stall = format!("until {is_formatted}; do sleep 0.1; done; systemctl kill --signal=STOP {UNIT}");
+    machine.sh(&format!("timeout 300 sh -c '{stall}'")).ok()?;
+    prints(machine, "bramble operation ls", "copying (")
+}
+
+pub fn card() -> String {
+    card_of("one", 1) + "hostname = \"one\"\n"
 }
 
 /// Waits until no move is under way, and checks that one has ended with these words.
