@@ -152,3 +152,13 @@ fn exceptions_pass_to_a_board_with_the_same_name_or_end_with_their_node() {
         [node_id(new)]
     );
 }
+
+#[test]
+fn a_cluster_without_settings_leaves_those_of_an_earlier_cluster_alone() {
+    let home = &mut home();
+    home.simulated.edit_node(3, |node| {
+        node.description.settings.as_mut().unwrap().revisions.wifi = Some(1);
+    });
+    home.pass(60);
+    assert!(tried(home).is_empty());
+}

@@ -116,8 +116,8 @@ pub struct LiveSettings {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct LiveOrder {
-    /// The board's settings.
-    pub settings: LiveSettings,
+    /// The board's settings; absent if the cluster has never had any. A board that founds a new cluster then keeps its keys and revocations.
+    pub settings: Option<LiveSettings>,
     /// The SSH keys that the managers' cards have in common. A new board whose card has no key inherits them.
     pub shared_keys: Vec<String>,
 }

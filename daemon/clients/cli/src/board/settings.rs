@@ -90,11 +90,12 @@ enum Command {
         #[arg(value_parser = ["on", "off"])]
         state: String,
     },
-    /// Remove a setting: a board follows the settings of all boards again, and those follow the cards.
+    /// Remove a setting: one board follows all boards again, and all boards their cards.
     #[command(after_help = "Example:\n  bramble board settings unset wifi")]
     Unset {
-        /// The settings.
-        #[arg(value_name = "SETTING", required = true, value_parser = setting_name())]
+        /// time-servers, wifi, address, overlays, modules, usb-quirks or serial-console.
+        #[arg(value_name = "SETTING", required = true, hide_possible_values = true)]
+        #[arg(value_parser = setting_name())]
         names: Vec<SettingName>,
     },
     /// Try the stored settings again on the boards where they have failed.

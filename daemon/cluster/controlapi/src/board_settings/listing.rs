@@ -74,7 +74,7 @@ fn notes(cluster: &ClusterView, settings: &BoardSettings, node: &Node) -> Vec<St
         notes.push("has new settings on trial".to_owned());
     } else if let Some(failure) = settings.failures.get(&node.id) {
         notes.push(format!("lacks settings of the cluster: {}", failure.reason));
-    } else if order.is_due_on(node) && settings.proposal.is_none() {
+    } else if order.is_due_on(node) && stored(&cluster.view).is_some() && settings.proposal.is_none() {
         notes.push("has yet to try settings of the cluster".to_owned());
     }
 

@@ -41,7 +41,7 @@ pub(super) fn judge(arguments: &Arguments, proofs: Proofs, api_client: &ApiClien
     };
     println!("taking the settings back: {why}");
     // Restart even if that can't be recorded: the next boot ends the trial anyway.
-    if let Err(error) = from_cluster::update(root, |held| held.fail_trial(why)) {
+    if let Err(error) = from_cluster::update(root, |held| held.reject_trial(why)) {
         eprintln!("bramble: recording the outcome of the trial failed: {error:#}");
     }
     restart::as_usual(&Paths::below(root)).context("cannot take the settings back: restart the board by hand")

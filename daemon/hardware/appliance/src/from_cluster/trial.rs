@@ -109,6 +109,7 @@ pub fn begin(root: &Path, order: &TrialOrder, operation: &OperationId, has_peers
             ..difference.proofs
         },
         state: TrialState::Requested(trials::boot(&paths)),
+        rejection: None,
     };
     save(root, |held| held.trial = Some(trial))?;
 

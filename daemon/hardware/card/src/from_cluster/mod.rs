@@ -65,6 +65,8 @@ pub struct Trial {
     pub proofs: Proofs,
     /// How far it has come.
     pub state: TrialState,
+    /// Why the board is restarting to take the settings back. The trial only ends with that restart, so the leader keeps the board drained.
+    pub rejection: Option<String>,
 }
 
 /// What a trial has to show.
@@ -124,7 +126,9 @@ impl FromCluster {
                 self.confirm_trial();
             }
             TrialState::Running(_) => {
-                self.fail_trial("the board hung, restarted or lost power during the trial".to_owned());
+                let unexplained = || "the board hung, restarted or lost power during the trial".to_owned();
+                let reason = trial.rejection.take().unwrap_or_else(unexplained);
+                self.fail_trial(reason);
             }
         }
     }
@@ -142,6 +146,13 @@ impl FromCluster {
         }
     }
 
+    /// Notes why the trial has failed, for the next boot.
+    pub fn reject_trial(&mut self, reason: String) {
+        if let Some(trial) = &mut self.trial {
+            trial.rejection = Some(reason);
+        }
+    }
+
     /// Drops the settings of the trial.
     pub fn fail_trial(&mut self, reason: String) {
         if let Some(trial) = &mut self.trial {
@@ -152,7 +163,9 @@ impl FromCluster {
 
     /// Takes the leader's word on the live settings.
     pub fn receive(&mut self, order: LiveOrder) {
-        self.live = order.settings;
+        if let Some(settings) = order.settings {
+            self.live = settings;
+        }
         if self.awaits_keys && !order.shared_keys.is_empty() {
             self.awaits_keys = false;
             self.inherited_keys = order.shared_keys;

@@ -63,6 +63,7 @@ fn requested(settings: TriedSettings, slot: bool) -> FromCluster {
             ..Proofs::default()
         },
         state: TrialState::Requested("1".to_owned()),
+        rejection: None,
     };
     FromCluster {
         trial: Some(trial),
@@ -137,7 +138,9 @@ fn only_a_new_board_inherits_keys_and_only_once() {
     assert_eq!(held.own_keys(&Card::default()), [ANNA]);
     assert_eq!(held.own_keys(&card("home", &[BERT])), [BERT]);
 
+    // A cluster without settings ends no revocation.
     set_key(&mut held, ANNA, false, 1);
+    held.receive(offer(ANNA));
     assert!(held.own_keys(&Card::default()).is_empty());
 }
 
@@ -160,6 +163,18 @@ fn a_trial_lasts_for_one_boot() {
     start(&mut held, "3", "", false);
     assert_eq!(ssid(&held, &card), "old");
     assert!(matches!(held.trial.unwrap().state, TrialState::Failed(why) if why.contains("lost power")));
+}
+
+#[test]
+fn a_rejected_trial_ends_only_with_the_restart() {
+    let mut held = requested(wifi("new", 1), false);
+    start(&mut held, "2", "", false);
+    held.reject_trial("wrong passphrase".to_owned());
+    assert!(held.running_trial().is_some());
+
+    start(&mut held, "3", "", false);
+    let failed = TrialState::Failed("wrong passphrase".to_owned());
+    assert_eq!(held.trial.unwrap().state, failed);
 }
 
 #[test]

@@ -13,6 +13,11 @@ impl Draft<'_> {
         stored.unwrap_or_else(|| Arc::new(BoardSettings::new(self.now)))
     }
 
+    /// True once a user has changed any of the boards' settings.
+    pub fn has_board_settings(&self) -> bool {
+        !self.board_settings.is_empty()
+    }
+
     /// Changes the boards' settings, if that makes a difference.
     pub fn edit_board_settings(&mut self, change: impl FnOnce(&Self, &mut BoardSettings)) {
         debug_assert_eq!(self.planner, Planner::Operations);

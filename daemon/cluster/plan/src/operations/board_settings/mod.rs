@@ -85,6 +85,11 @@ fn order_for(draft: &Draft<'_>, node: &Node, operation: Option<&OperationId>) ->
 
 /// The boards that lack settings, in the order of their turns.
 fn due_boards(draft: &Draft<'_>, operation: Option<&OperationId>) -> Vec<Arc<Node>> {
+    // A board that leaves its cluster and founds another must not lose its network or its fan by that.
+    if !draft.has_board_settings() {
+        return Vec::new();
+    }
+
     let is_due = |node: &&Arc<Node>| {
         node.description.settings.is_some() && order_for(draft, node, operation).is_due_on(node)
     };
