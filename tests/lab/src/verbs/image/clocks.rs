@@ -6,7 +6,6 @@ use machine::{Hardware, Machine, Site};
 use super::{
     Task,
     checks::{DEED, card_of, comes_up, keep, prints, reachable},
-    cluster::sees,
     story::StepReport,
 };
 
@@ -25,12 +24,14 @@ pub fn clocks(task: &Task, story: &mut StepReport) -> Result<()> {
         set_by_owner(&site.machines()[0], 400 * DAY)
     })?;
 
+    // Without a number of boards, so that it listens before it founds a cluster of its own.
+    let card = card.replace("boards = 1\n", "");
     site.add(&task.image, Hardware::ONE_OF_SEVERAL, &card)?
         .power_on()?;
     let (first, second) = (&site.machines()[0], &site.machines()[1]);
     story.step("a new card joins, and gets the time", &log, || {
         reachable(second)?;
-        sees(first, 2)?;
+        both_are_ready(first)?;
         follows(second, first)?;
         prints(first, "bramble history", "days forward, to the time of")
     })?;
@@ -40,11 +41,7 @@ pub fn clocks(task: &Task, story: &mut StepReport) -> Result<()> {
         || {
             set_by_owner(second, 200 * DAY)?;
             follows(first, second)?;
-            prints(
-                second,
-                "docker node ls --format '{{.Status}}' | grep -c Ready",
-                "2",
-            )
+            both_are_ready(second)
         },
     )?;
     story.step("the owner sets the clocks back", &log, || {
@@ -61,6 +58,14 @@ pub fn clocks(task: &Task, story: &mut StepReport) -> Result<()> {
         follows(second, first)
     })?;
     keep(task, &site)
+}
+
+fn both_are_ready(machine: &Machine) -> Result<()> {
+    machine.wait_for("two ready nodes", DEED / 4, || {
+        let states = machine.docker(&["node", "ls", "--format", "{{.Status}}"]).ok()?;
+        ensure!(states.matches("Ready").count() == 2, "{states}");
+        Ok(Some(()))
+    })
 }
 
 fn time(machine: &Machine) -> Result<i64> {
