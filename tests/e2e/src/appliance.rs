@@ -171,6 +171,7 @@ impl<'a> Appliance<'a> {
             ("usr/lib/bramble/boot-slot", BOOT_SLOT, 0o755),
             ("slots/A.boot/config.txt", "arm_64bit=1\n", 0o644),
             ("slots/A.boot/cmdline.txt", "console=ttyS0,115200 quiet\n", 0o644),
+            ("slots/B.boot/cmdline.txt", "quiet\n", 0o644),
             ("slots/A.boot/overlays/rpi-poe.dtbo", "poe_fan_temp0\0", 0o644),
         ] {
             self.write(path, text.as_bytes(), mode)?;

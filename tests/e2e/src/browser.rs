@@ -100,7 +100,7 @@ impl Browser {
     pub fn for_machines(hosts: &str) -> Result<Self> {
         let rules = format!("--host-resolver-rules={hosts}, MAP * ~NOTFOUND");
         let mut browser = Self::start(None, tempfile::tempdir()?, &["--no-proxy-server", &rules])?;
-        browser.timeout = TIMEOUT * 5;
+        browser.timeout = TIMEOUT * 3;
         Ok(browser)
     }
 

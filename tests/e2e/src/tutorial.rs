@@ -42,7 +42,7 @@ impl Reader {
         Ok(Self { browser, tutorial })
     }
 
-    /// Clicks the last visible button or link with this text.
+    /// Clicks the visible button or link with this text: the filled button, or else the last.
     fn press(&mut self, label: &str) -> Result<()> {
         ensure!(
             self.tutorial.replace('\n', " ").contains(&format!("**{label}**")),
@@ -53,7 +53,8 @@ impl Reader {
         let mark = format!(
             "clearInterval(window.marking), window.marking = setInterval(() => {{ \
              const all = [...document.querySelectorAll('#page :is(a, button, summary)')]; \
-             const found = all.findLast((one) => one.checkVisibility() && one.innerText.trim().replace(/ …$/, '') === {}); \
+             const named = all.filter((one) => one.checkVisibility() && one.innerText.trim().replace(/ …$/, '') === {}); \
+             const found = named.find((one) => one.matches('.first')) ?? named.at(-1); \
              all.forEach((one) => one.toggleAttribute('data-named', one === found)); }}, 20), \
              document.querySelector('[data-named]')?.removeAttribute('data-named')",
             json!(label)
@@ -128,7 +129,8 @@ impl Reader {
         fs::write(&hello, GREETING)?;
         self.open_files()?;
         self.browser.choose("#upload [multiple]", &hello)?;
-        self.browser.sees("Uploaded 1 of 1")
+        self.browser.sees("Uploaded 1 of 1")?;
+        self.browser.click("#uploads button")
     }
 
     fn open_files(&mut self) -> Result<()> {

@@ -3,8 +3,10 @@
 use crate::formation::write_by_imager;
 use crate::hardware::become_a_pi;
 use anyhow::{Result, ensure};
+use bramble_e2e::appliance::{Appliance, bundle};
 use bramble_e2e::browser::Browser;
 use bramble_e2e::tutorial::{GREETING, HASH, PASSWORD, RETYPED_HASH, Reader, code_on};
+use bramble_e2e::web::Web;
 use bramble_e2e::{TIMEOUT, bramble, contains, docker, page, until};
 use lab::data_disk::{LoopDisk, image};
 use lab::inboxes::Inboxes;
@@ -246,5 +248,50 @@ fn imagers_password_opens_only_a_new_cluster_and_the_card_resets_a_password() ->
             ensure!(!opens(lab, board, PASSWORD)?);
             contains(&bramble(board, &["history"]).ok()?, "reset by new-password")
         },
+    )
+}
+
+#[test]
+fn an_adopted_board_gets_the_clusters_release_and_settings() -> Result<()> {
+    const KEY: &str =
+        "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB ann@laptop";
+
+    let lab = &Lab::prepare_by_hand("adopted-release", 2)?;
+    let (home, old) = (lab.board(1), lab.board(2));
+    edit_card(home, |card| {
+        "cluster = \"home\"\njoin-key = \"the key of home\"\n".to_owned()
+            + &card.replace("boards = 2", "boards = 1")
+    })?;
+    let _home = Appliance::make(home, "0.6.1")?;
+    let mut appliance = Appliance::make(old, "0.5.0")?;
+    appliance.add_card("")?;
+    lab.start_all()?;
+
+    // As on GitHub, the latest release is not the cluster's.
+    let folder = lab.name().dir().join("github");
+    for (version, path) in [
+        ("0.6.1", "releases/download/v0.6.1"),
+        ("0.7.0", "releases/latest/download"),
+    ] {
+        let file = bundle(&folder.join(path), version)?;
+        fs::rename(&file, file.with_file_name("bramble.raucb"))?;
+    }
+    let latest = Web::serve(lab, &folder)?;
+    are_asking(lab, home, &["board-2"])?;
+    let url = latest.url("releases/latest/download/bramble.raucb")?;
+    bramble(home, &["update", "--releases-url", &url]).ok()?;
+    bramble(home, &["board", "settings", "add-key", KEY]).ok()?;
+
+    let said = adopt(home, "board-2", &code_of(lab, old)?).ok()?;
+    contains(&said, "installs the cluster's release 0.6.1")?;
+
+    lab.wait_for("the cluster's release on both boards", TIMEOUT * 3, || {
+        appliance.firmware()?;
+        let is_done = bramble(home, &["operation", "ls"]).ok()?.ends_with("done");
+        Ok((is_done && bramble(home, &["board"]).ok()?.matches("0.6.1").count() == 2).then_some(()))
+    })?;
+    contains(
+        &fs::read_to_string(old.hardware().join("run/bramble/authorized_keys"))?,
+        KEY,
     )
 }
