@@ -329,6 +329,14 @@ pub(super) fn tell_choice(device_tree: &Path, choice: Choice, hardware: Hardware
     let mut facts = choice.facts(hardware.model);
     facts.push(("boot-mode", hardware.boot_disk.boot_mode()));
 
+    // As every Pi's tree has it. That of QEMU 7.2 has no aliases.
+    if hardware.kind == Kind::Virt {
+        call(
+            "fdtput",
+            &["-p", "-t", "s", tree, "/aliases", "serial0", "/pl011@9000000"],
+        )?;
+    }
+
     for (name, number) in facts {
         call(
             "fdtput",

@@ -28,9 +28,6 @@ pub fn devices(task: &Task, story: &mut StepReport) -> Result<()> {
     story.step("I²C buses get device nodes", &log, || {
         prints(machine, "cat /proc/devices", " i2c")
     })?;
-    story.step("the first UART is /dev/serial0", &log, || {
-        prints(machine, "readlink /dev/serial0", "ttyAMA0")
-    })?;
     story.step("two programs write to their sticks", &log, || {
         start_writers(machine)
     })?;
@@ -44,6 +41,9 @@ pub fn devices(task: &Task, story: &mut StepReport) -> Result<()> {
         &log,
         || by_name_comes_back(machine),
     )?;
+    story.step("the first UART is /dev/serial0", &log, || {
+        prints(machine, "readlink /dev/serial0", "ttyAMA0")
+    })?;
     keep(task, &site)
 }
 
