@@ -143,7 +143,7 @@ const IMAGE: &[Piece] = &[
         &[&IMAGE_BUILD],
         Image(&["move-system", "move-update"]),
     ),
-    piece("image-move-cuts", 16, &[&IMAGE_BUILD], Image(&["move-cuts"])),
+    piece("image-move-cuts", 8, &[&IMAGE_BUILD], Image(&["move-cuts"])),
     piece("image-move-scripts", 2, &[&SETUP], Shell(&["image/test-move"])),
     piece("image-small", 12, &[&IMAGE_BUILD], Image(&["small"])),
     piece("image-sleep", 5, &[&IMAGE_BUILD], Image(&["sleep"])),
