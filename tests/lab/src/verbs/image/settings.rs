@@ -264,7 +264,7 @@ pub fn update(task: &Task, story: &mut StepReport) -> Result<()> {
         std::path::Path::new(""),
         updating::next,
     )?;
-    let mut site = Site::new("image-settings-update")?;
+    let mut site = Site::new("image-settings-kept")?;
     let machine = site.add(&task.image, Hardware::VIRT, &card_of("one", 1))?;
 
     let config = machine
