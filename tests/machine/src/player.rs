@@ -327,7 +327,12 @@ fn load(parts: &Parts, tryboot: bool) -> Result<(Choice, Boot)> {
     let settings = fat.text(choice.settings())?.unwrap_or_default();
     if super::firmware::hangs(&settings, &|name| fat.text(name).ok()?, model, tryboot) {
         // The restart forgets the trial.
-        anyhow::ensure!(tryboot, "{} hangs with the settings of partition {}", parts.name, choice.partition);
+        anyhow::ensure!(
+            tryboot,
+            "{} hangs with the settings of partition {}",
+            parts.name,
+            choice.partition
+        );
         return load(parts, false);
     }
     let named = loads(&settings, model, tryboot);

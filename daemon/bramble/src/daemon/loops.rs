@@ -11,10 +11,10 @@ use controllers::adoption;
 use controllers::image_sharing::boards_that_are_up;
 use controllers::loops::{Input, Loops};
 use controllers::upkeep::{
-    alert_addresses, alerts, app_stores, board_settings, cluster_events, conditions, data_disks, engine_faults, hangs,
-    held_containers, held_volumes, image_checks, image_names, images_of_copies, leaderless_alerts,
-    leftover_volumes, memory_pressure, moved_volumes, name_servers, operations, records, releases, remote,
-    room, route_names, sign_in, time_zone, usage_history,
+    alert_addresses, alerts, app_stores, board_settings, cluster_events, conditions, data_disks,
+    engine_faults, hangs, held_containers, held_volumes, image_checks, image_names, images_of_copies,
+    leaderless_alerts, leftover_volumes, memory_pressure, moved_volumes, name_servers, operations, records,
+    releases, remote, room, route_names, sign_in, time_zone, usage_history,
 };
 use controllers::upkeep::{clock, reset_devices};
 use dataplane::Network;
@@ -137,7 +137,13 @@ fn start_followers(loops: &mut Loops<'_>, config: &Config, parts: Parts) {
     tasks.spawn("routes", routes::follow(node(), parts.network.clone(), stop()));
     tasks.spawn(
         "discovery",
-        neighbours::follow(node(), parts.discovery, parts.page_port, backend.newcomer.announced(), stop()),
+        neighbours::follow(
+            node(),
+            parts.discovery,
+            parts.page_port,
+            backend.newcomer.announced(),
+            stop(),
+        ),
     );
     if let Some(sources) = parts.sources {
         tasks.spawn_optional("discovery sources", sources);

@@ -298,7 +298,9 @@ impl Session<'_> {
                     .send_modify(|state| state.settings = Some(labels));
             }
             from_leader::Message::BoardSettings(settings) => match serde_json::from_slice(&settings.order) {
-                Ok(order) => self.session_state.send_modify(|state| state.board_settings = Some(order)),
+                Ok(order) => self
+                    .session_state
+                    .send_modify(|state| state.board_settings = Some(order)),
                 Err(error) => tracing::warn!(%error, "ignored the leader's settings for this board"),
             },
             from_leader::Message::AlertFallback(fallback) => {

@@ -105,7 +105,10 @@ fn format_of_operation(operation: &Operation) -> Format {
 
     let is_of_new_kind = matches!(
         operation.spec,
-        OperationSpec::RepairFiles(_) | OperationSpec::Board(_) | OperationSpec::PrepareShutdown | OperationSpec::ApplySettings(_)
+        OperationSpec::RepairFiles(_)
+            | OperationSpec::Board(_)
+            | OperationSpec::PrepareShutdown
+            | OperationSpec::ApplySettings(_)
     );
     if is_of_new_kind || operation.spec.undoes().is_some() {
         return Format::Facts;

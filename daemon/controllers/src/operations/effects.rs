@@ -73,7 +73,13 @@ impl Board for Effects {
             }
             Action::Settings(step) => {
                 let node = &self.cluster.node;
-                Box::pin(super::board_settings::perform(node, context, step, request.settings)).await
+                Box::pin(super::board_settings::perform(
+                    node,
+                    context,
+                    step,
+                    request.settings,
+                ))
+                .await
             }
             Action::Board(step) => {
                 let board = crate::OwnBoard {

@@ -56,9 +56,12 @@ impl Common {
 
     /// A node's SSH keys and time servers.
     pub fn live_settings(&self, node: &NodeId) -> LiveOrder {
-        let settings = self.board_settings.as_ref().map(|settings| settings.live_for(node));
+        let settings = self
+            .board_settings
+            .as_ref()
+            .map(|settings| settings.live_for(node));
         LiveOrder {
-            settings: settings.unwrap_or_default(),
+            settings,
             shared_keys: self.shared_keys.clone(),
         }
     }

@@ -150,9 +150,24 @@ const IMAGE: &[Piece] = &[
     piece("image-imager", 10, &[&IMAGE_BUILD], Image(&["imager"])),
     piece("image-status", 11, &[&IMAGE_BUILD], Image(&["status"])),
     piece("image-wifi", 8, &[&IMAGE_BUILD], Image(&["wifi"])),
-    piece("image-settings", 16, &[&IMAGE_BUILD], Image(&["settings", "settings-boot"])),
-    piece("image-settings-wifi", 11, &[&IMAGE_BUILD], Image(&["settings-wifi"])),
-    piece("image-settings-update", 10, BOTH_BUILDS, Image(&["settings-update"])),
+    piece(
+        "image-settings",
+        16,
+        &[&IMAGE_BUILD],
+        Image(&["settings", "settings-boot"]),
+    ),
+    piece(
+        "image-settings-wifi",
+        11,
+        &[&IMAGE_BUILD],
+        Image(&["settings-wifi"]),
+    ),
+    piece(
+        "image-settings-update",
+        10,
+        BOTH_BUILDS,
+        Image(&["settings-update"]),
+    ),
     piece(
         "image-devices",
         12,
