@@ -113,7 +113,8 @@ pub fn move_update(task: &Task, story: &mut StepReport) -> Result<()> {
     let mut site = Site::new("image-move-update")?;
     let machine = site.add(&task.image, Hardware::VIRT, &card())?;
     let log = machine.log();
-    machine.add_ssd(SSD_BYTES)?;
+    // The checks after an update expect the size of a card.
+    machine.add_ssd(machine::CARD_BYTES)?;
     machine.plug_disks(Plugged {
         boot_order: &[BootDisk::Nvme, BootDisk::Card],
         ..Plugged::BOTH
