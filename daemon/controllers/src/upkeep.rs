@@ -1,8 +1,8 @@
 //! Loops that a board runs without a request. Each waits for the inputs that the daemon's list of loops gives it.
 
 pub mod app_stores;
-pub mod clock;
 pub mod board_settings;
+pub mod clock;
 pub mod cluster_events;
 pub mod conditions;
 pub mod data_disks;

@@ -44,11 +44,7 @@ fn the_cluster_at_a_glance() -> Result<()> {
     })?;
 
     sign_in(&mut browser, &password(board, &[])?)?;
-    for text in [
-        "2 boards, all healthy",
-        "No apps yet",
-        "Set up your cluster",
-    ] {
+    for text in ["2 boards, all healthy", "No apps yet", "Set up your cluster"] {
         browser.sees(text)?;
     }
     page::audit(&mut browser, "first-visit")?;

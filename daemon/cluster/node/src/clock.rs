@@ -83,8 +83,9 @@ fn explain_wrong_clock(ahead: i64) -> Option<Condition> {
     let side = if ahead > 0 { "ahead of" } else { "behind" };
     (days >= WRONG).then(|| {
         let message = format!("its clock is {days} days {side} the other boards' clocks");
-        Condition::new(ConditionKind::Clock, message)
-            .advise("set the clock with \"bramble board set-clock\", or give the board access to a time server")
+        Condition::new(ConditionKind::Clock, message).advise(
+            "set the clock with \"bramble board set-clock\", or give the board access to a time server",
+        )
     })
 }
 

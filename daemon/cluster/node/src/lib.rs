@@ -58,10 +58,10 @@ mod takeover;
 pub mod trust;
 mod uplink;
 
+pub use agent::{ClockAdvice, ClockOrigin};
 pub use cluster_copy::{begin_restore, read_cluster_copy, write_cluster_copy};
 pub use config::{Advertise, Config};
 pub use life::Life;
-pub use agent::{ClockAdvice, ClockOrigin};
 pub use node::Node;
 pub use pki::build_time;
 pub use status::LocalNodeState;

@@ -123,7 +123,11 @@ async fn set_wifi(
 
 async fn set_clock(State(state): State<ApiState>, query: httpd::Query) -> Result<StatusCode, HttpError> {
     let text = query.text_or_empty("time");
-    let invalid = |_| Error::Invalid(format!("invalid time {text:?}: expected one like 2027-01-04T18:00:00Z"));
+    let invalid = |_| {
+        Error::Invalid(format!(
+            "invalid time {text:?}: expected one like 2027-01-04T18:00:00Z"
+        ))
+    };
     state.backend.set_clock(text.parse().map_err(invalid)?).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -1,7 +1,7 @@
 //! `bramble board`: the boards themselves.
 
-mod clock;
 mod adopt;
+mod clock;
 mod departure;
 mod list;
 mod move_system;
