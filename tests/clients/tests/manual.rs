@@ -11,8 +11,8 @@
 mod options;
 mod postgresql;
 
-use std::io::{self, BufRead as _, BufReader, Write as _};
-use std::{fs, net::TcpListener, os::unix::fs::symlink, path::PathBuf, thread, time::Duration};
+use std::io;
+use std::{fs, os::unix::fs::symlink, path::PathBuf, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use bramble_clients::{
@@ -118,7 +118,6 @@ impl<'a> Terminal<'a> {
     fn adapt(&self, text: &str) -> String {
         text.replace("ssh root@home-1.local ", "")
             .replace("home-", "board-")
-            .replace("https://ntfy.sh", &format!("http://{NTFY}"))
             .replace("/var/lib/bramble/disks/disk-3f2a9c1b", "/mnt/usb")
             .replace("/mnt/usb", &self.folder.join("usb").to_string_lossy())
             .replace("/run/docker.sock", &self.board.socket().to_string_lossy())

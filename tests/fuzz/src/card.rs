@@ -50,7 +50,11 @@ fn is_the_same_in_utf16(text: &str, card: &Card) {
 }
 
 fn secrets_can_be_removed(text: &str, card: &Card) {
-    for secret in [CardSecret::JoinKey, CardSecret::NewPassword, CardSecret::Passphrase] {
+    for secret in [
+        CardSecret::JoinKey,
+        CardSecret::NewPassword,
+        CardSecret::Passphrase,
+    ] {
         let left = match card::remove_secret(text, secret, "kept") {
             WithoutSecret::Same => card.clone(),
             WithoutSecret::Text(left) => card::read(&left).card,

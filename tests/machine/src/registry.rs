@@ -42,7 +42,8 @@ impl Registry {
             "http": { "addr": listen.to_string(), "secret": "lab" },
         });
         if needs_login {
-            config["auth"] = serde_json::json!({ "htpasswd": { "realm": "lab", "path": dir.join("htpasswd") } });
+            config["auth"] =
+                serde_json::json!({ "htpasswd": { "realm": "lab", "path": dir.join("htpasswd") } });
         }
         fs::write(dir.join("config.yml"), config.to_string())?;
         let log = fs::File::create(site.logs().join("registry.log"))?;
@@ -70,7 +71,15 @@ impl Registry {
         let files = lab::packages::debian_for_boards("busybox", &["busybox-static"])?;
         let folder = tempfile::tempdir()?;
         let (layer, config) = (folder.path().join("layer"), folder.path().join("config"));
-        lab::run(Command::new("tar").arg("-cf").arg(&layer).arg("-C").arg(files).arg("usr/bin")).ok()?;
+        lab::run(
+            Command::new("tar")
+                .arg("-cf")
+                .arg(&layer)
+                .arg("-C")
+                .arg(files)
+                .arg("usr/bin"),
+        )
+        .ok()?;
         let layer = self.add_blob(repository, &layer, "application/vnd.oci.image.layer.v1.tar")?;
 
         let content = serde_json::json!({
@@ -83,7 +92,8 @@ impl Registry {
         let config = self.add_blob(repository, &config, "application/vnd.oci.image.config.v1+json")?;
 
         let kind = "application/vnd.oci.image.manifest.v1+json";
-        let manifest = serde_json::json!({ "schemaVersion": 2, "mediaType": kind, "config": config, "layers": [layer] });
+        let manifest =
+            serde_json::json!({ "schemaVersion": 2, "mediaType": kind, "config": config, "layers": [layer] });
         let url = format!("http://{}/v2/{repository}/manifests/{tag}", self.listen);
         put(&url, kind, &manifest.to_string())
     }
@@ -96,7 +106,11 @@ impl Registry {
         let uploads = format!("http://{}/v2/{repository}/blobs/uploads/", self.listen);
         let location = lab::run(curl("POST").args(["--write-out", "%header{location}", &uploads])).ok()?;
         let data = format!("@{}", file.display());
-        put(&format!("{location}&digest={digest}"), "application/octet-stream", &data)?;
+        put(
+            &format!("{location}&digest={digest}"),
+            "application/octet-stream",
+            &data,
+        )?;
 
         Ok(serde_json::json!({ "mediaType": kind, "digest": digest, "size": fs::metadata(file)?.len() }))
     }
@@ -104,13 +118,23 @@ impl Registry {
 
 fn curl(method: &str) -> Command {
     let mut curl = Command::new("curl");
-    curl.args(["--silent", "--show-error", "--fail", "--noproxy", "*", "--request", method]);
+    curl.args([
+        "--silent",
+        "--show-error",
+        "--fail",
+        "--noproxy",
+        "*",
+        "--request",
+        method,
+    ]);
     curl
 }
 
 fn put(url: &str, kind: &str, data: &str) -> Result<()> {
     let header = format!("Content-Type: {kind}");
-    lab::run(curl("PUT").args(["--header", &header, "--data-binary", data, url])).ok().map(drop)
+    lab::run(curl("PUT").args(["--header", &header, "--data-binary", data, url]))
+        .ok()
+        .map(drop)
 }
 
 impl Drop for Registry {

@@ -24,7 +24,8 @@ impl Credential {
     fn is(&self, password: &str) -> bool {
         match self {
             Self::First(first, imager) => {
-                let is_imagers = |record: &Hidden<String>| imager_password::matches(record.reveal(), password);
+                let is_imagers =
+                    |record: &Hidden<String>| imager_password::matches(record.reveal(), password);
                 password::is_first(first, password) || imager.as_ref().is_some_and(is_imagers)
             }
             Self::Chosen(record) => password::matches(record.reveal(), password),
@@ -141,7 +142,9 @@ mod tests {
     fn imagers_password_counts_only_with_its_record_and_until_another_is_chosen() {
         let hidden = |text: &str| Hidden::new(text.to_owned());
         let key = hidden("$y$jB5$gZq0ZtPbUvFhX2mSxQ1Ld0$x.IG6X8nDnx/MbCe0s5Xi8iJdT5IZqTcYFimlKV.NrA");
-        let role = |labels: &Labels| Credentials::new(labels, Some(password::first(&key))).role_of(&hidden("correct horse"));
+        let role = |labels: &Labels| {
+            Credentials::new(labels, Some(password::first(&key))).role_of(&hidden("correct horse"))
+        };
 
         let mut labels = Labels::new();
         assert_eq!(role(&labels), None, "a cluster of an earlier release");

@@ -58,7 +58,11 @@ impl Adopter {
 
     /// The boards that ask to join. `is_asking`: this board asks too.
     pub fn arrivals(&self, is_asking: bool) -> Arrivals {
-        let peers = self.node.peers.borrow().clone();
+        // A founder asks until the second board has joined, and its announcement lags behind.
+        let managers = self.node.membership.borrow().managers.clone();
+        let mut peers = self.node.peers.borrow().to_vec();
+        peers.retain(|peer| managers.iter().all(|(id, _)| *id != peer.announcement.node));
+
         let mut found = Arrivals::default();
         if *self.node.state.borrow() == LocalNodeState::Active {
             found.boards = arrivals::arrivals(&peers)

@@ -9,7 +9,7 @@ use card::Card;
 use fsutil::threads::run_blocking;
 use management::adoption::{CODE_LENGTH, HIGHEST_CODE_DIGIT, Proof};
 use manager::single_node;
-use model::{ConditionKind, Hidden, Protocol, imager_password};
+use model::{ConditionKind, Hidden, Protocol, Timestamp, imager_password};
 use node::loop_inputs::Inputs;
 use node::{LocalNodeState, Node};
 use parking_lot::Mutex;
@@ -28,6 +28,9 @@ use volumes::Volumes;
 
 /// The guesses at the board's secret that all callers together get, until the daemon restarts.
 const MAX_GUESSES: usize = 5;
+
+/// A board that its cluster refuses asks only after so many seconds, as a first attempt to join may fail by chance.
+const REFUSED_SECONDS: i64 = 20;
 
 /// The largest request, in bytes.
 const MAX_MESSAGE: usize = 8 << 10;
@@ -173,7 +176,11 @@ fn wish_of_node(node: &Node) -> Wish {
 
     let is_refused = || {
         let mut conditions = node.conditions.list().into_iter();
-        conditions.any(|one| one.kind == ConditionKind::Joining && one.is_warning())
+        let has_lasted =
+            |since: Timestamp| Timestamp::now().duration_since(since).as_secs() >= REFUSED_SECONDS;
+        conditions.any(|one| {
+            one.kind == ConditionKind::Joining && one.is_warning() && one.since.is_some_and(has_lasted)
+        })
     };
     match state {
         LocalNodeState::Inactive if !node.config.forms() => Wish::Asks,

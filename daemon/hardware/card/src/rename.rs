@@ -67,7 +67,9 @@ fn with_lines(text: &str, keys: &[&str], set: &Card) -> String {
     let lines = text.trim_start_matches('\u{feff}').split_inclusive('\n');
     let others = lines.filter(|line| {
         is_in_table |= line.trim_start().starts_with('[');
-        let key = line.split_once('=').map(|(key, _)| key.trim().trim_matches(['"', '\'']));
+        let key = line
+            .split_once('=')
+            .map(|(key, _)| key.trim().trim_matches(['"', '\'']));
         is_in_table || !key.is_some_and(|key| keys.iter().any(|one| one.eq_ignore_ascii_case(key)))
     });
 

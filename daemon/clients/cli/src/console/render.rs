@@ -70,7 +70,10 @@ impl Page {
             self.row("Password", password);
         }
         if let Some(code) = &view.code {
-            self.row("Code", &format!("{code}  (to adopt this board on a cluster's web page)"));
+            self.row(
+                "Code",
+                &format!("{code}  (to adopt this board on a cluster's web page)"),
+            );
         }
         let Some(report) = &view.report else { return };
         if let Some(cluster) = report.cluster_title.as_ref().or(report.cluster.as_ref()) {
@@ -230,7 +233,10 @@ fn next(view: &View) -> Vec<String> {
         }
         Some(BoardState::Idle) => {
             if view.code.is_some() {
-                all.push("Open your cluster's web page, and adopt this board with its code. For a new cluster:".to_owned());
+                all.push(
+                    "Open your cluster's web page, and adopt this board with its code. For a new cluster:"
+                        .to_owned(),
+                );
             }
             all.push("Put cluster = \"NAME\" and join-key = \"...\" into bramble.toml on the card, the same on all cards,".to_owned());
             all.push(format!("or: {}", docker("swarm init")));

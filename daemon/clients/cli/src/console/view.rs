@@ -49,7 +49,9 @@ pub(crate) async fn look(api_client: &ApiClient, timeout: Duration) -> View {
             };
             // Only a board without other members has a code.
             let code = match report.nodes.unwrap_or(0) <= 1 {
-                true => tokio::time::timeout(timeout, api_client.call(api::own_code())).await.ok(),
+                true => tokio::time::timeout(timeout, api_client.call(api::own_code()))
+                    .await
+                    .ok(),
                 false => None,
             };
             return View {

@@ -13,7 +13,10 @@ use model::{Hidden, KeyStatus, Node};
 const FIELDS: [&str; 5] = ["hostname", "ssh-keys", "ssid", "passphrase", "country"];
 
 pub(super) async fn blink_code(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
-    context.engine.call(api::blink_code(form.required("arrival")?)).await?;
+    context
+        .engine
+        .call(api::blink_code(form.required("arrival")?))
+        .await?;
     Ok("Its green light shows the code for three minutes.".into())
 }
 
@@ -22,11 +25,20 @@ pub(super) async fn adopt(context: &Context, form: &Fields) -> Result<Reply, Ref
         name: form.required("name")?.to_owned(),
         secret: Hidden::new(form.raw("secret").to_owned()),
     };
-    let adopted = context.engine.call(api::adopt(form.required("arrival")?, &adoption)).await;
+    let adopted = context
+        .engine
+        .call(api::adopt(form.required("arrival")?, &adoption))
+        .await;
 
     let fields = [(Reason::InvalidName, "name"), (Reason::InvalidSecret, "secret")];
-    let note = adopted.map_err(|error| by_reason(error, &fields, None))?.release_note;
-    let message = format!("{} is adopted, and joins within a minute. {}", adoption.name, note.unwrap_or_default());
+    let note = adopted
+        .map_err(|error| by_reason(error, &fields, None))?
+        .release_note;
+    let message = format!(
+        "{} is adopted, and joins within a minute. {}",
+        adoption.name,
+        note.unwrap_or_default()
+    );
     Ok(message.trim_end().into())
 }
 

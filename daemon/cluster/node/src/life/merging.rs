@@ -49,7 +49,10 @@ impl Parts {
             // A configured number of founding boards is the user's explicit choice.
             let yields = self.node.config.boards.is_none()
                 && gives_way(&self.node.board.key, &others, two_for >= TURN_TIMEOUT);
-            let leads = self.node.store().is_some_and(|store| store.status().borrow().is_leader);
+            let leads = self
+                .node
+                .store()
+                .is_some_and(|store| store.status().borrow().is_leader);
             if (is_corrected || yields) && self.close_unused_store().await {
                 tracing::info!(
                     is_corrected,

@@ -63,7 +63,11 @@ impl Parts {
 
     /// Waits until this board leads with a store that satisfies `wanted`. `applies` is re-evaluated whenever the manager or the
     /// membership changes.
-    pub(super) async fn leader_of(&self, wanted: impl Fn(&state::View) -> bool, applies: impl Fn() -> bool) -> Manager {
+    pub(super) async fn leader_of(
+        &self,
+        wanted: impl Fn(&state::View) -> bool,
+        applies: impl Fn() -> bool,
+    ) -> Manager {
         let wanted = &wanted;
         let leads = |manager: Manager| async move {
             let (mut views, mut status) = (manager.store().watch(), manager.store().status());

@@ -95,8 +95,10 @@ fn full(readings: &Readings, before: &Assessment) -> Option<u64> {
 }
 
 fn wear(readings: &Readings) -> Vec<Condition> {
-    const REPLACE: &str = "replace the card: plug a new one in by a USB reader, or an SSD, and run bramble board move-system";
-    const PREPARE: &str = "the card may be wearing out: bramble board move-system moves the board to an SSD or a new card";
+    const REPLACE: &str =
+        "replace the card: plug a new one in by a USB reader, or an SSD, and run bramble board move-system";
+    const PREPARE: &str =
+        "the card may be wearing out: bramble board move-system moves the board to an SSD or a new card";
     let worn = |message: &str, advice| Condition::new(ConditionKind::CardWorn, message).advise(advice);
     let errors = readings.data_errors.filter(|errors| *errors > 0).map(|errors| {
         let s = if errors == 1 { "" } else { "s" };

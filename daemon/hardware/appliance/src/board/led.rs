@@ -52,7 +52,9 @@ impl LedState {
     fn plain(self) -> &'static str {
         match self {
             Self::Member | Self::Manager | Self::Found => "1",
-            Self::Idle | Self::Searching | Self::Trouble | Self::NoNetwork | Self::Attention | Self::Dark => "0",
+            Self::Idle | Self::Searching | Self::Trouble | Self::NoNetwork | Self::Attention | Self::Dark => {
+                "0"
+            }
         }
     }
 }
