@@ -41,6 +41,8 @@ id_of() { od -A n -t x4 -j 440 -N 4 "$FOLDER/$1" | tr -d " "; }
 disks() { echo "other card"; }
 sleep() { :; }
 load_drivers() { :; }
+# No disk has moved; image/test-move has those that have.
+find_old_disk() { old_disk=; }; is_successor() { false; }
 disk_id=b7a3b1e0 boot_mode=1
 find_disk && echo "$disk"
 """

@@ -15,7 +15,7 @@ const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIO2mK9vqUcqwS4p4g3sP0m0Zk
 /// Every key, each right.
 fn full_card() -> String {
     format!(
-        "cluster = \"home\"\njoin-key = \"0123456789\"\nboards = 3\ndiscovery = [\"mdns\", \"etcd://a:b@e/home?ttl=90s\"]\nhostname = \"k-{{serial}}\"\nssh-keys = [\"{KEY}\"]\n\
+        "cluster = \"home\"\njoin-key = \"0123456789\"\nnew-password = \"9876543210\"\nboards = 3\ndiscovery = [\"mdns\", \"etcd://a:b@e/home?ttl=90s\"]\nhostname = \"k-{{serial}}\"\nssh-keys = [\"{KEY}\"]\n\
          timezone = \"Europe/Berlin\"\napi = \"/run/docker.sock\"\napi-tls = \"off\"\nweb = \"0.0.0.0:80\"\nlisten = \"0.0.0.0:2377\"\n\
          advertise = \"eth0\"\naddress-pool = \"10.20.0.0/16\"\ntrusted-workers = \"none\"\nvolume-driver = \"replicated\"\nfloating-address = \"dhcp\"\nwitness = true\nstate-dir = \"/s\"\nrun-dir = \"/r\"\ncontainerd = \"/c\"\nregistry-mirror = \"http://m\"\n\
          insecure-registries = [\"10.0.0.0/8\"]\nproxy = \"http://a:b@p:3128\"\nno-proxy = [\"lan\"]\nimage-cleanup = 80\nreserved-memory = 200\nfallback-dns = [\"9.9.9.9\"]\nbuildkit-image = \"b:1\"\ngeneric-resources = [\"gpu=a\"]\nlog = \"info\"\nled = true\nwatchdog = false\nboard-root = \"/\"\n\n[labels]\nssd = \"true\"\n\n\

@@ -16,8 +16,8 @@ Examples:
   bramble board move-system home-2 nvme0n1 --dry-run
   bramble board move-system home-2 sda
 
-The disk is erased. The board stays the same node, and its apps stop only for the last changes and the restart.
-The move can be cancelled until that restart.";
+The disk is erased. The board stays the same node, and its apps stop only for the last changes and the
+restart. The move can be cancelled until that restart.";
 
 /// `bramble board move-system`
 #[derive(Args)]

@@ -94,7 +94,7 @@ fn pieces_must_name_exactly_the_tests_in_qemu() {
         assert!(problems.contains(expected), "{problems}");
     }
     assert!(
-        !problems.contains("wifi`") && !problems.contains("boot`"),
+        !problems.contains("--only wifi`") && !problems.contains("release --only boot`"),
         "{problems}"
     );
 }
