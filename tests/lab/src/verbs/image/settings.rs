@@ -316,7 +316,9 @@ fn has_boot_settings(machine: &Machine, slot: &str) -> Result<()> {
         "set -ex; read=/usr/lib/bramble/boot-slot
         test -d /sys/module/dummy
         grep -q 'usb-storage.quirks=152d:0578:u' /proc/cmdline
-        test \"$(cat /sys/class/tty/console/active)\" = tty1
+        # The machine adds a serial console of its own, for its log.
+        grep -q 'bramble.off.console=ttyAMA10' /proc/cmdline
+        test $(tr ' ' '\\n' </proc/cmdline | grep -cE '^console=tty(S|AMA)') = 1
         $read read config.txt | grep -x '{OWN_LINE}'
         $read read config.txt | grep -x 'include cluster.txt'
         $read read cluster.txt | grep -x dtparam=i2c_arm=on
