@@ -8,7 +8,7 @@ use tokio::time::Instant;
 /// What has set this board's clock, and the time that the leader advises. Clones share both.
 #[derive(Clone, Debug, Default)]
 pub struct ClockSync {
-    /// Written by whoever sets or watches the clock, and sent with each heartbeat.
+    /// Written by the board's clock loop and by the owner's request to set the clock. Sent with each heartbeat.
     pub origin: watch::Sender<ClockOrigin>,
     /// Written by the session; none while the clock is to stay as it is.
     pub advice: watch::Sender<Option<ClockAdvice>>,
