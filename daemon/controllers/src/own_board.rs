@@ -214,10 +214,8 @@ impl OwnBoard {
         let others = || view.nodes().filter(|node| node.id.as_str() != me);
 
         let own = view.nodes().find(|node| node.id.as_str() == me);
-        if let Some(missing) = own.and_then(|own| own.missing_for_quorum(others().map(|other| &**other))) {
-            return Some(format!(
-                "without {name}, the managers would have no quorum, as {missing} does not answer: switch it on, or replace it first"
-            ));
+        if let Some(refusal) = own.and_then(|own| own.quorum_refusal(others().map(|other| &**other))) {
+            return Some(refusal);
         }
 
         let is_only_manager = !others().any(|node| node.membership.role == NodeRole::Manager);

@@ -80,12 +80,26 @@ impl Arrival {
 
 /// The name after the highest of a series such as `home-1`, `home-2`.
 pub fn next_board_name(members: &[&str]) -> String {
+    let (stem, number) = next_in_series(members);
+    format!("{stem}-{number}")
+}
+
+/// The two parts of that name.
+pub fn next_in_series<'a>(members: &[&'a str]) -> (&'a str, usize) {
     let numbered = members.iter().filter_map(|name| {
         let (stem, number) = name.rsplit_once('-').filter(|(stem, _)| *stem != "bramble")?;
         Some((number.parse::<usize>().ok()?, stem))
     });
     let (highest, stem) = numbered.max().unwrap_or((0, "board"));
-    format!("{stem}-{}", highest.max(members.len()).saturating_add(1))
+    (stem, highest.max(members.len()).saturating_add(1))
+}
+
+/// True if a working board has this name. The name of a board that is down is right for its new card.
+pub fn is_name_taken(name: &str, nodes: &[model::Node]) -> bool {
+    let mut working = nodes
+        .iter()
+        .filter(|node| node.status.state != model::NodeState::Down);
+    working.any(|node| node.description.hostname.eq_ignore_ascii_case(name))
 }
 
 /// The owner's confirmation.

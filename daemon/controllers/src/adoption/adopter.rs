@@ -9,7 +9,7 @@ use management::adoption::{
 };
 use management::api;
 use model::errdefs::Reason;
-use model::{Hidden, NodeState, Protocol, imager_password};
+use model::{Hidden, Protocol, imager_password};
 use node::{LocalNodeState, Node};
 use pki::pairing::{Pairing, Party};
 use rpc::proto::adoption_client::AdoptionClient;
@@ -231,11 +231,9 @@ impl Visit {
 }
 
 fn check_name(name: &str, nodes: &[model::Node]) -> Result<(), Error> {
-    // The name of a board that is down is right for its new card.
-    let mut working = nodes.iter().filter(|node| node.status.state != NodeState::Down);
     let mistake = if !model::is_board_name(name) {
         "a board's name has 1 to 63 letters, digits and hyphens, and no hyphen at its ends".to_owned()
-    } else if working.any(|node| node.description.hostname.eq_ignore_ascii_case(name)) {
+    } else if management::adoption::is_name_taken(name, nodes) {
         format!("the cluster has a board {name} already: choose another name")
     } else {
         return Ok(());

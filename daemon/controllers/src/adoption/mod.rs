@@ -13,6 +13,7 @@ mod adopter;
 mod arrivals;
 mod newcomer;
 mod release;
+mod wish;
 
 pub use adopter::Adopter;
 pub use newcomer::{Newcomer, follow};

@@ -1,6 +1,7 @@
 //! This board, while it asks to be adopted.
 
 use super::own_card;
+use super::wish::{Situation, Wish};
 use crate::Backend;
 use crate::own_board::{later, restart_daemon};
 use appliance::card_file;
@@ -8,10 +9,9 @@ use appliance::led::BlinkedCode;
 use card::Card;
 use fsutil::threads::run_blocking;
 use management::adoption::{CODE_LENGTH, HIGHEST_CODE_DIGIT, Proof};
-use manager::single_node;
-use model::{ConditionKind, Hidden, Protocol, Timestamp, imager_password};
+use model::{Hidden, Protocol, imager_password};
+use node::Node;
 use node::loop_inputs::Inputs;
-use node::{LocalNodeState, Node};
 use parking_lot::Mutex;
 use pki::pairing::{Pairing, PairingKey, Party};
 use rand::RngExt as _;
@@ -29,21 +29,8 @@ use volumes::Volumes;
 /// The guesses at the board's secret that all callers together get, until the daemon restarts.
 const MAX_GUESSES: usize = 5;
 
-/// A board that its cluster refuses asks only after so many seconds, as a first attempt to join may fail by chance.
-const REFUSED_SECONDS: i64 = 20;
-
 /// The largest request, in bytes.
 const MAX_MESSAGE: usize = 8 << 10;
-
-/// Whether a board asks to be adopted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Wish {
-    Asks,
-    /// It may still come to ask.
-    Waits,
-    /// It is in use, or its owner wants it in no cluster.
-    Never,
-}
 
 /// This board as a newcomer.
 pub struct Newcomer {
@@ -115,7 +102,8 @@ impl Newcomer {
 
     /// True while the board asks to be adopted.
     pub fn is_asking(&self) -> bool {
-        !self.announced.borrow().is_empty()
+        // The announcement follows the node with a delay, in which a founder may get its first members.
+        !self.announced.borrow().is_empty() && Situation::of(&self.node).wish() == Wish::Asks
     }
 
     /// The code for the screen.
@@ -124,7 +112,7 @@ impl Newcomer {
     }
 
     async fn wish(&self) -> Wish {
-        let of_node = wish_of_node(&self.node);
+        let of_node = Situation::of(&self.node).wish();
         if of_node == Wish::Never {
             return of_node;
         }
@@ -166,45 +154,6 @@ fn in_use() -> Status {
 fn new_code() -> Hidden<String> {
     let digit = |_| rand::rng().random_range(1..=HIGHEST_CODE_DIGIT).to_string();
     Hidden::new((0..CODE_LENGTH).map(digit).collect())
-}
-
-fn wish_of_node(node: &Node) -> Wish {
-    let (state, saved) = (*node.state.borrow(), node.membership.borrow().clone());
-    if saved.left || saved.standalone || (saved.member && !saved.is_manager()) {
-        return Wish::Never;
-    }
-
-    let is_refused = || {
-        let mut conditions = node.conditions.list().into_iter();
-        let has_lasted =
-            |since: Timestamp| Timestamp::now().duration_since(since).as_secs() >= REFUSED_SECONDS;
-        conditions.any(|one| {
-            one.kind == ConditionKind::Joining && one.is_warning() && one.since.is_some_and(has_lasted)
-        })
-    };
-    match state {
-        LocalNodeState::Inactive if !node.config.forms() => Wish::Asks,
-        LocalNodeState::Pending if is_refused() => Wish::Asks,
-        LocalNodeState::Inactive | LocalNodeState::Pending => Wish::Waits,
-        LocalNodeState::Locked | LocalNodeState::Standalone => Wish::Never,
-        LocalNodeState::Active if !saved.by_card() => Wish::Never,
-        LocalNodeState::Active => wish_of_founder(node),
-    }
-}
-
-fn wish_of_founder(node: &Node) -> Wish {
-    let Some(store) = node.store() else {
-        return Wish::Waits;
-    };
-
-    // Until the board leads, its view may lack the last commits before a restart.
-    let (leads, view) = (store.status().borrow().is_leader, store.view());
-    match view.nodes().count() {
-        1 if leads && single_node::is_unused(&view) => Wish::Asks,
-        1 if leads => Wish::Never,
-        0 | 1 => Wish::Waits,
-        _ => Wish::Never,
-    }
 }
 
 /// True of a board with the image whose card has no volumes, and does not ask for a standalone board. Blocks.

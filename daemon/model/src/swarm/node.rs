@@ -131,6 +131,20 @@ impl Node {
         (is_manager(self) && !down.is_empty() && up.len() <= down.len() + 1).then(|| names.join(" and "))
     }
 
+    /// The reason against an absence of this node, if that would cost the quorum.
+    pub fn quorum_refusal<'a>(&self, all: impl Iterator<Item = &'a Self>) -> Option<String> {
+        let missing = self.missing_for_quorum(all)?;
+        Some(self.quorum_refusal_for(&missing))
+    }
+
+    /// That reason, with the names of the managers that are down.
+    pub fn quorum_refusal_for(&self, missing: &str) -> String {
+        format!(
+            "without {}, the managers would have no quorum, as {missing} does not answer: switch it on, or replace it first",
+            self.description.hostname
+        )
+    }
+
     /// True if it joined by the join key, and not with a token.
     pub fn joined_by_key(&self) -> bool {
         // Nodes of older releases don't say it, but a token had a person choose their role.

@@ -52,11 +52,7 @@ pub(super) async fn download(context: &Context, form: &Fields) -> Result<Reply, 
         return Ok(Reply::File(format!("{}.key", keys.cluster), line.into()));
     }
     let (nodes, name): (Vec<Node>, _) = (context.engine.get("/nodes").await?, form.required("hostname")?);
-    // The name of a board that is down is right for its new card.
-    let mut working = nodes
-        .iter()
-        .filter(|node| node.status.state != model::NodeState::Down);
-    if working.any(|node| node.description.hostname.eq_ignore_ascii_case(name)) {
+    if management::adoption::is_name_taken(name, &nodes) {
         let text = format!("The cluster has a board {name}, which works. Choose another name.");
         return Err(at("hostname")(Error::Invalid(text)));
     }

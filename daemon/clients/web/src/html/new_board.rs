@@ -42,8 +42,8 @@ fn by_file(view: &View<'_>, cluster: &str, number: usize) -> Markup {
 /// The number after the highest one in a board's name.
 fn next_number(view: &View<'_>) -> usize {
     let names = view.state.nodes.iter().map(|node| &node.description.hostname);
-    let numbers = names.filter_map(|name| name.rsplit('-').next()?.parse::<usize>().ok());
-    numbers.fold(view.state.nodes.len(), usize::max).saturating_add(1)
+    let names: Vec<&str> = names.map(String::as_str).collect();
+    management::adoption::next_in_series(&names).1
 }
 
 fn settings(view: &View<'_>, cluster: &str, number: usize) -> Markup {

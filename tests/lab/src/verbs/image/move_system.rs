@@ -143,9 +143,6 @@ pub fn move_update(task: &Task, story: &mut StepReport) -> Result<()> {
 }
 
 fn refuses(machine: &Machine) -> Result<()> {
-    if std::env::var_os("BYHAND").is_some() {
-        return Ok(());
-    } // BYHAND
     let refused = |arguments: &str| format!("! {COMMAND} {arguments} 2>&1");
     prints(
         machine,
@@ -170,9 +167,6 @@ fn refuses(machine: &Machine) -> Result<()> {
 }
 
 fn cancels(machine: &Machine) -> Result<()> {
-    if std::env::var_os("BYHAND").is_some() {
-        return Ok(());
-    } // BYHAND
     begin_and_stall(machine)?;
     machine
         .sh("bramble operation cancel $(bramble operation ls | grep copying | cut -d ' ' -f 1)")
@@ -185,12 +179,6 @@ fn cancels(machine: &Machine) -> Result<()> {
 
 /// Starts a move to the SSD, with the code of its plan, and does not follow it.
 pub fn begin(machine: &Machine) -> Result<()> {
-    if std::env::var_os("BYHAND").is_some() {
-        machine.forget_log()?;
-        let said = machine.sh("time systemd-run --quiet --pipe --wait --collect --unit bramble-move-system.service --property BindsTo=bramble.service --property PrivateMounts=yes /usr/lib/bramble/move-system copy one nvme0n1 && mkdir /data/move-system && echo one >/data/move-system/request && systemd-run --on-active=1 systemctl reboot");
-        println!("{} {}", said.stdout, said.stderr);
-        return said.ok().map(drop);
-    } // BYHAND
     let code = machine.wait_for("a plan", DEED, || {
         let plan = machine.sh(&format!("{COMMAND} {SSD} --dry-run")).ok()?;
         let (_, code) = plan.rsplit_once("--erase ").context("the plan has no code")?;
@@ -218,9 +206,6 @@ pub fn card() -> String {
 
 /// Waits until no move is under way, and checks that one has ended with these words.
 pub fn ends(machine: &Machine, words: &str) -> Result<()> {
-    if std::env::var_os("BYHAND").is_some() {
-        return prints(machine, "cat /data/move-system/result", "moved");
-    } // BYHAND
     let moves = machine.wait_for("the move's end", BOOT, || {
         let moves = machine.sh("bramble operation ls | grep 'move the system'").ok()?;
         let has_ended = |line: &str| {

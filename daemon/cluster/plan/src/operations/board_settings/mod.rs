@@ -43,11 +43,8 @@ pub(super) fn check(draft: &Draft<'_>, spec: &ApplySettings) -> Result<Notice, S
         is_in_scope(spec, node) && node.description.settings.is_some() && node.status.state != NodeState::Down
     };
     for node in draft.nodes().filter(is_manager).filter(may_restart) {
-        let name = &node.description.hostname;
-        if let Some(missing) = node.missing_for_quorum(draft.nodes().map(AsRef::as_ref)) {
-            return Err(format!(
-                "while {name} restarts, the managers would have no quorum, as {missing} does not answer: switch it on, or replace it first"
-            ));
+        if let Some(refusal) = node.quorum_refusal(draft.nodes().map(AsRef::as_ref)) {
+            return Err(refusal);
         }
         if managers == 2 {
             return Err(

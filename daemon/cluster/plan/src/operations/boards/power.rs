@@ -27,10 +27,9 @@ pub(super) fn check(draft: &Draft<'_>, node: &Node) -> Result<(), String> {
 /// A restart gives the quorum back by itself, but a board that is off needs its owner's hand.
 pub(super) fn check_off(draft: &Draft<'_>, node: &Node) -> Result<(), String> {
     let name = &node.description.hostname;
-    match node.missing_for_quorum(draft.nodes().map(|other| &**other)) {
-        Some(missing) => Err(format!(
-            "without {name}, the managers would have no quorum, as {missing} does not answer: switch it on, or replace it first. To \
-             switch {name} off anyway: bramble board off {name} --now"
+    match node.quorum_refusal(draft.nodes().map(|other| &**other)) {
+        Some(refusal) => Err(format!(
+            "{refusal}. To switch {name} off anyway: bramble board off {name} --now"
         )),
         None => check(draft, node),
     }

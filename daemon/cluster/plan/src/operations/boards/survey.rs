@@ -107,10 +107,7 @@ fn quorum_obstacle(draft: &Draft<'_>, node: &Node) -> Option<String> {
     // The departure of a dead manager only brings the others closer to a quorum.
     (up.len() <= down.len() && !is_gone(draft, &node.id)).then(|| {
         let names: Vec<String> = down.iter().map(|voter| draft.node_name(&voter.id)).collect();
-        format!(
-            "without {name}, the managers would have no quorum, as {} does not answer: switch it on, or replace it first",
-            names.join(" and ")
-        )
+        node.quorum_refusal_for(&names.join(" and "))
     })
 }
 

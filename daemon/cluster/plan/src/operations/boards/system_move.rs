@@ -40,13 +40,8 @@ pub(super) fn check(draft: &Draft<'_>, node: &Node, disk: &SystemDisk) -> Result
 
 /// The board may be away for much longer than in a restart.
 fn check_quorum(draft: &Draft<'_>, node: &Node) -> Result<(), String> {
-    let Some(missing) = node.missing_for_quorum(draft.nodes().map(|other| &**other)) else {
-        return Ok(());
-    };
-    Err(format!(
-        "while {} restarts, the managers would have no quorum, as {missing} does not answer: switch it on, or replace it first",
-        node.description.hostname
-    ))
+    let refusal = node.quorum_refusal(draft.nodes().map(AsRef::as_ref));
+    refusal.map_or(Ok(()), Err)
 }
 
 fn step(node: &NodeId, step: SystemMoveStep) -> Step {
