@@ -33,6 +33,9 @@ pub trait Executor: Send + Sync + 'static {
     /// Takes the marks that the cluster expects of the board's volumes. Comes before the tasks that mount them.
     async fn expect_marks(&self, _expected: ExpectedMarks) {}
 
+    /// Takes the cluster's shares. They come before the tasks that mount them. Must not block.
+    fn set_shares(&self, _shares: Vec<model::Share>) {}
+
     /// Measures what the board and these tasks use. A figure stays the same until it has clearly changed.
     async fn usage(&self, _tasks: Vec<Task>) -> Option<BoardUsage> {
         None
@@ -90,6 +93,11 @@ pub trait Controller: Send + Sync + 'static {
         None
     }
 
+    /// True while the task waits for a share.
+    fn lacks_share(&self) -> bool {
+        false
+    }
+
     /// True while the task waits for data that has failed the check at the mount. That wait is no normal part of a start.
     fn lacks_data(&self) -> bool {
         false
@@ -113,6 +121,12 @@ pub trait Controller: Send + Sync + 'static {
 
     /// Asks it to end, waits for the grace period, kills it. `Ok` if it does not run any more.
     async fn shutdown(&self) -> Result<(), Error>;
+
+    /// Ends it as [`Controller::shutdown`] does, before the board loses its power. A container that no manager would start again
+    /// remembers that it is to run.
+    async fn suspend(&self) -> Result<(), Error> {
+        self.shutdown().await
+    }
 
     /// Kills it at once.
     async fn terminate(&self) -> Result<(), Error>;

@@ -31,6 +31,12 @@ pub(crate) fn clear(group: &str) -> bool {
     killed
 }
 
+/// Ends a freeze that was begun and has failed. Blocks.
+pub(crate) fn thaw(group: &str) {
+    // A group of cgroup v1 lacks the file, and the OCI runtime has thawed it.
+    let _ = fs::write(format!("{ROOT}{group}/cgroup.freeze"), "0");
+}
+
 /// The processes in a control group, without those in groups below it. Blocks.
 pub(crate) fn members(group: &str) -> BTreeSet<i32> {
     let lists = ["", "/pids", "/memory"].map(|hierarchy| format!("{ROOT}{hierarchy}{group}/cgroup.procs"));

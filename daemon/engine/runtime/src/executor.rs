@@ -167,6 +167,14 @@ impl Runtime {
         &self.engine.volumes
     }
 
+    /// Checks a share that is in use. Returns the containers that have to restart: see [`Volumes::check_share`].
+    pub async fn check_share(&self, name: &str) -> Vec<String> {
+        self.engine
+            .volumes
+            .check_share(name, crate::exit_status::ExitStatus::exists)
+            .await
+    }
+
     /// The note of containers that are paused for a backup.
     pub fn paused_for_backup(&self) -> &PausedNote {
         &self.engine.paused
@@ -236,6 +244,10 @@ impl Executor for Runtime {
         // A disk that hangs must not stall the session. Each mount checks its own volume anyway.
         let checked = run_blocking(move || volumes.check_marks());
         let _ = tokio::time::timeout(std::time::Duration::from_secs(1), checked).await;
+    }
+
+    fn set_shares(&self, shares: Vec<model::Share>) {
+        self.engine.volumes.set_shares(shares);
     }
 
     async fn usage(&self, tasks: Vec<Task>) -> Option<model::usage::BoardUsage> {

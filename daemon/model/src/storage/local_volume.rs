@@ -329,6 +329,12 @@ pub struct VolumeInventory {
     /// The files that the board keeps for an undo.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub set_aside: Vec<crate::SetAside>,
+    /// The volumes on servers that are no shares of the cluster yet, with their options and labels.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unshared: BTreeMap<String, (crate::ShareSource, Labels)>,
+    /// The shares that the board needs and can't use.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub share_faults: BTreeMap<String, crate::ShareFault>,
     /// The volumes by name.
     pub volumes: BTreeMap<String, InventoryEntry>,
 }

@@ -10,4 +10,6 @@ pub(crate) mod gone_volume;
 pub(crate) mod local_volume;
 pub(crate) mod replicated_volume;
 pub(crate) mod set_aside;
+pub(crate) mod share;
+pub(crate) mod share_source;
 pub(crate) mod volume_files;

@@ -45,7 +45,8 @@ impl Volumes {
             let labels = new.labels.get_or_insert_default();
             labels.insert(ANONYMOUS.to_owned(), String::new());
         }
-        let disk = (!new.belongs_on_disk()).then_some(model::CARD);
+        let is_on_card = !new.belongs_on_disk() || self.share(&new.name).is_some();
+        let disk = is_on_card.then_some(model::CARD);
         let name = new.name;
         let create = |text: String| VolumeError::Invalid(format!("create {name}: {text}"));
         model::check_volume_name(&name).map_err(create)?;
@@ -60,6 +61,7 @@ impl Volumes {
         }
         self.check_mark(&name);
         self.check_not_held(&name)?;
+        let share = self.clear_for_share(&name)?;
         let failed = |error: std::io::Error| VolumeError::Failed(format!("create {name}: {error}"));
         if disk.is_none() && self.find(&name).is_none() {
             self.link_if_on_disk(&name).map_err(failed)?;
@@ -67,12 +69,15 @@ impl Volumes {
         if let Some(there) = self.find(&name) {
             return Ok(there);
         }
-        let metadata = Metadata {
+        let mut metadata = Metadata {
             created_at: now(),
             labels: new.labels.filter(|labels| !labels.is_empty()),
             options: new.options.filter(|options| !options.is_empty()),
-            filling: false,
+            ..Metadata::default()
         };
+        if let Some(share) = &share {
+            metadata = metadata.of_share(share);
+        }
         let unfinished = self.home_on(disk)?.join(format!("{UNFINISHED}{name}"));
         let made = || -> std::io::Result<()> {
             std::fs::create_dir_all(&self.shared.volumes)?;

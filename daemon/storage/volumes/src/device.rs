@@ -4,6 +4,7 @@ use exec::Error;
 use fsutil::mounts::Mounts;
 use model::Labels;
 use nix::errno::Errno;
+use nix::fcntl::OFlag;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use std::io;
 use std::net::IpAddr;
@@ -60,15 +61,11 @@ pub(super) fn read(options: &Labels) -> Result<Device, String> {
         flags: MsFlags::empty(),
         data: Vec::new(),
     };
-    for word in value("o")
-        .split(',')
-        .map(str::trim)
-        .filter(|word| !word.is_empty())
-    {
+    for word in model::split_mount_options(value("o")) {
         match FLAGS.iter().find(|(name, ..)| *name == word) {
             Some((_, flag, true)) => device.flags.insert(*flag),
             Some((_, flag, false)) => device.flags.remove(*flag),
-            None => device.data.push(word.to_owned()),
+            None => device.data.push(word),
         }
     }
     if device.flags.contains(MsFlags::MS_BIND) && !device.source.starts_with('/') {
@@ -119,6 +116,21 @@ impl Device {
         Ok(self)
     }
 
+    /// The same with this address of its server.
+    pub fn at_address(mut self, address: IpAddr) -> Self {
+        self.data
+            .retain(|word| !word.starts_with("addr=") && !word.starts_with("ip="));
+        self.data.insert(0, format!("addr={address}"));
+        self
+    }
+
+    /// The same with options that its own may override: the kernel takes the last of each.
+    pub fn with_defaults(mut self, options: &[&str]) -> Self {
+        self.data
+            .splice(..0, options.iter().map(|option| (*option).to_owned()));
+        self
+    }
+
     /// Explains why it can't be mounted. Its passwords are left out: managers keep the message, and every user of the cluster can read it.
     fn failure(&self, at: &Path, error: Errno) -> String {
         let shown = |word: &String| match word.split_once('=') {
@@ -144,21 +156,28 @@ impl Device {
         if is_mounted(at).map_err(|error| error.to_string())? {
             return Ok(());
         }
-        let data = self.data.join(",");
-        let failed = |error: Errno| self.failure(at, error);
+        self.mount_new(at).map_err(|error| self.failure(at, error))
+    }
+
+    /// Mounts it at a free place.
+    ///
+    /// # Errors
+    /// The kernel's.
+    pub fn mount_new(&self, at: &Path) -> Result<(), Errno> {
+        let data = model::join_mount_options(&self.data);
         let source = Some(self.source.as_str());
         // The kernel takes no other flag with a bind mount: they are set once it is there.
         let first = match self.flags.contains(MsFlags::MS_BIND) {
             true => self.flags & (MsFlags::MS_BIND | MsFlags::MS_REC),
             false => self.flags - MsFlags::MS_PRIVATE,
         };
-        mount(source, at, Some(self.kind.as_str()), first, Some(data.as_str())).map_err(failed)?;
+        mount(source, at, Some(self.kind.as_str()), first, Some(data.as_str()))?;
         let rest = self.flags - first - MsFlags::MS_PRIVATE;
         if !rest.is_empty() {
             let again = MsFlags::MS_REMOUNT | MsFlags::MS_BIND | rest;
             if let Err(error) = mount(None::<&str>, at, None::<&str>, again, None::<&str>) {
                 let _ = unmount(at);
-                return Err(failed(error));
+                return Err(error);
             }
         }
         Ok(())
@@ -193,6 +212,40 @@ pub(super) fn unmount(at: &Path) -> io::Result<()> {
         umount2(at, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW)?;
     }
     Ok(())
+}
+
+/// Puts the mount at `from` in place of whatever is mounted at `to`.
+pub(super) fn move_mount(from: &Path, to: &Path) -> io::Result<()> {
+    // The last reference to a mount of a dead server blocks, and must not do so while nothing is mounted at `to`.
+    let _old = hold(to);
+    unmount(to)?;
+    // The kernel moves no mount whose parent is shared.
+    let bound = mount(
+        Some(from),
+        to,
+        None::<&str>,
+        MsFlags::MS_BIND | MsFlags::MS_REC,
+        None::<&str>,
+    );
+    unmount(from)?;
+    Ok(bound?)
+}
+
+/// Fails the requests that wait for the server of a mount. The mount stays.
+pub(super) fn cancel_requests(at: &Path) {
+    // A forced unmount cancels the requests first, and then fails if the mount is busy.
+    if let Ok(_busy) = hold(at) {
+        let _ = umount2(at, MntFlags::MNT_FORCE | MntFlags::UMOUNT_NOFOLLOW);
+    }
+}
+
+/// A reference to a mount, which asks its server nothing.
+fn hold(at: &Path) -> nix::Result<std::os::fd::OwnedFd> {
+    nix::fcntl::open(
+        at,
+        OFlag::O_PATH | OFlag::O_CLOEXEC,
+        nix::sys::stat::Mode::empty(),
+    )
 }
 
 #[cfg(test)]

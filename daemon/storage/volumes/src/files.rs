@@ -17,6 +17,8 @@ pub struct VolumeFiles {
     pub(super) name: String,
     /// The files of a volume with driver options. Their mount lasts as long as this value.
     mounted: Option<Arc<FileTree>>,
+    /// Keeps a share mounted and watched.
+    _share: Option<Arc<crate::OpenShare>>,
 }
 
 fn unavailable(error: impl ToString) -> Error {
@@ -34,7 +36,23 @@ impl Volumes {
             volumes: self.clone(),
             name: name.to_owned(),
             mounted: None,
+            _share: None,
         };
+        let is_share = files.run(|files| {
+            let (volumes, name) = (&files.volumes, &files.name);
+            Ok(volumes.share_here(name).is_some() || volumes.is_share_copy(name))
+        });
+        if is_share.await? {
+            let share = Box::pin(self.open_share(name)).await?;
+            let path = share.path().to_owned();
+            let tree = files.run(move |_| Ok(FileTree::at(&path)?)).await?;
+            return Ok(VolumeFiles {
+                mounted: Some(Arc::new(tree)),
+                _share: Some(Arc::new(share)),
+                ..files
+            });
+        }
+
         let options = files.run(|files| {
             files.check()?;
             match files.volumes.is_replicated(&files.name) {

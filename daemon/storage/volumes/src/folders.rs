@@ -92,6 +92,18 @@ impl SavedFolder {
 pub struct FolderView(PathBuf);
 
 impl FolderView {
+    fn mount(&self, folder: &Path) -> Result<()> {
+        let data = self.0.join("_data");
+        fs::create_dir_all(&data)?;
+        let options = Labels::from([
+            ("device".to_owned(), folder.display().to_string()),
+            ("o".to_owned(), "bind,ro".to_owned()),
+        ]);
+        device::read(&options)
+            .and_then(|device| device.mount(&data))
+            .map_err(Error::other)
+    }
+
     fn close(&self) -> Result<()> {
         let data = self.0.join("_data");
         device::unmount(&data)?;
@@ -156,15 +168,20 @@ impl Volumes {
         let folder = self.locate_folder(name, false)?;
         folder.check_no_repository(excluded)?;
         self.note_folder_exclusions(name, excluded)?;
-        let data = view.0.join("_data");
-        fs::create_dir_all(&data)?;
-        let options = Labels::from([
-            ("device".to_owned(), folder.path.display().to_string()),
-            ("o".to_owned(), "bind,ro".to_owned()),
-        ]);
-        device::read(&options)
-            .and_then(|device| device.mount(&data))
-            .map_err(Error::other)?;
+        view.mount(&folder.path)?;
+        Ok(view)
+    }
+
+    /// Mounts the share that is open at `path` once more, read-only, for its backup. The view keeps its files if the share is changed or
+    /// removed meanwhile, whereas `path` would lead to other files, or to none.
+    ///
+    /// # Errors
+    /// If the mount fails.
+    pub fn view_share(&self, name: &str, path: &Path, excluded: &Exclusions) -> Result<FolderView> {
+        let view = FolderView(self.folder_view(name));
+        view.close()?;
+        view.mount(path)?;
+        note_exclusions(&view.0, excluded)?;
         Ok(view)
     }
 

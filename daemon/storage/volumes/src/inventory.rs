@@ -80,6 +80,7 @@ impl Volumes {
             (entry.contents, entry.created_at) =
                 (Contents::Files, entry.created_at.or(Some(model::Timestamp::MAX)));
         }
+        self.report_shares(&mut inventory);
         inventory.marks = self.recorded_marks(|name| {
             let entry = inventory.volumes.get(name);
             entry.is_some_and(|entry| !model::is_anonymous_name(name) && entry.contents != Contents::Device)

@@ -29,6 +29,7 @@
 //!          ├─ files (for users who browse them), put_back (restored folders on their way in)
 //!          ├─ held (names that containers wait for), marks (the check at the mount)
 //!          ├─ set_aside (replaced and deleted files, for an undo)
+//!          ├─ shares (the cluster's volumes on servers)
 //!          └─ mount (for a container: device, fill)
 //! ```
 
@@ -54,6 +55,7 @@ mod remove;
 mod replicated;
 mod restore;
 mod set_aside;
+mod shares;
 mod sizes;
 mod staged_restore;
 mod staging;
@@ -67,6 +69,7 @@ pub use folder_swap::KEPT_IN_PLACE;
 pub use folders::FolderView;
 pub use places::prepare_disk;
 pub use set_aside::RestoreOrigin;
+pub use shares::OpenShare;
 pub use staging::StagingArea;
 pub use transfers::{Journal, Side};
 pub use uses::{TASK_FILE, Use, anonymous_id};
@@ -152,6 +155,7 @@ struct Shared {
     held: watch::Sender<HeldNames>,
     marks: marks::Marks,
     set_aside: set_aside::Records,
+    shares: shares::Shares,
     /// The data disks that were open when the links were last updated.
     linked: Mutex<BTreeSet<String>>,
     /// Held while a volume is mounted or filled, by name.
@@ -214,6 +218,7 @@ impl Volumes {
                 }),
                 marks: marks::Marks::open(state),
                 set_aside: set_aside::Records::open(state),
+                shares: shares::Shares::default(),
                 linked: Mutex::default(),
                 mount_locks: Mutex::default(),
                 acquired: Mutex::default(),
@@ -263,6 +268,7 @@ impl Volumes {
                 ..VolumeStatus::default()
             });
         }
+        self.list_shares(&mut all);
         all
     }
 
@@ -298,6 +304,8 @@ impl Volumes {
     pub fn names(&self) -> Vec<String> {
         let named = self.without_status().into_iter();
         let named = named.filter(|volume| !volume.is_anonymous());
+        // The leader takes a name in this list for files, while the board is away.
+        let named = named.filter(|volume| volume.options.is_none() || !self.is_share_copy(&volume.name));
         named
             .map(|volume| volume.name)
             .take(model::MAX_DESCRIBED_VOLUMES)

@@ -19,6 +19,9 @@ pub(crate) struct Metadata {
     pub options: Option<Labels>,
     /// True while the image's files are being copied in: after a power cut in the middle that is done again.
     pub filling: bool,
+    /// Set if the volume is a share of the cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub share: Option<crate::shares::ShareCopy>,
 }
 
 impl Volumes {

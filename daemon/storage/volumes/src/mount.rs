@@ -23,6 +23,15 @@ const CARD_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// The timeout for waiting on a concurrent mount of a volume that a container no longer needs.
 const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Where a volume's files are.
+enum Place {
+    Board,
+    /// In a file system that is yet to be mounted.
+    Device(device::Device),
+    /// On a share, which is mounted.
+    Share,
+}
+
 impl Volumes {
     /// Writes down which volumes a container uses, makes those that are not there, mounts those that are on servers, and fills new
     /// ones from the container's image.
@@ -73,23 +82,41 @@ impl Volumes {
                 if volume.is_anonymous() && !used.anonymous && volume.options.is_none() {
                     this.mark_of(&used.name, true);
                 }
-                Ok(Some(volume))
+                let is_share = this.share(&used.name).is_some() || this.is_share_copy(&used.name);
+                Ok(Some((volume, is_share)))
             });
-            made.collect::<Result<Vec<Option<Volume>>, VolumeError>>()
+            made.collect::<Result<Vec<Option<(Volume, bool)>>, VolumeError>>()
         });
-        let mut devices = Vec::new();
+        let (mut devices, mut shares) = (Vec::new(), Vec::new());
         for volume in made.await?? {
-            let options = volume.and_then(|volume| volume.options);
+            let options = match volume {
+                Some((volume, true)) => {
+                    shares.push(volume.name);
+                    None
+                }
+                volume => volume.and_then(|(volume, _)| volume.options),
+            };
             let device = options.as_ref().map(device::read).transpose();
             devices.push(match device.map_err(Error::Fatal)? {
                 Some(device) => Some(device.located().await?),
                 None => None,
             });
         }
+        self.mount_shares(container, &shares).await?;
+
         for (used, device) in wanted.iter().zip(devices) {
-            if !later.contains(&used.name) {
+            if shares.contains(&used.name) {
+                self.mount(used.clone(), &wanted, Place::Share, image.clone())
+                    .await?;
+            } else if !later.contains(&used.name) {
                 self.wait_for_replicated(used).await?;
-                self.mount(used.clone(), &wanted, device, image.clone()).await?;
+                self.mount(
+                    used.clone(),
+                    &wanted,
+                    device.map_or(Place::Board, Place::Device),
+                    image.clone(),
+                )
+                .await?;
             }
         }
         Ok(())
@@ -106,7 +133,8 @@ impl Volumes {
         for used in &all {
             if used.is_replicated || self.is_replicated(&used.name) {
                 self.wait_for_replicated(used).await?;
-                self.mount(used.clone(), &all, None, image.clone()).await?;
+                self.mount(used.clone(), &all, Place::Board, image.clone())
+                    .await?;
             }
         }
         Ok(())
@@ -120,31 +148,42 @@ impl Volumes {
     pub async fn mount_remote(&self, container: &str) -> Result<bool, Error> {
         let (this, folder) = (self.clone(), self.shared.containers.join(container));
         let devices = run_blocking(move || {
-            let (mut remote, mut replicated) = (Vec::new(), Vec::new());
+            let (mut remote, mut replicated, mut shares) = (Vec::new(), Vec::new(), Vec::new());
             for used in uses(&folder).map_err(unknown_uses)? {
                 if used.is_replicated || this.is_replicated(&used.name) {
                     replicated.push(used);
                     continue;
                 }
                 // As in `acquire`: without its options, files would be written beside those on the server.
-                if let Some(options) = this.metadata(&used.name)?.options {
-                    remote.push((options, used));
+                let metadata = this.metadata(&used.name)?;
+                match metadata.options {
+                    Some(_) if metadata.share.is_some() => shares.push(used.name),
+                    Some(options) => remote.push((options, used)),
+                    None => {}
                 }
             }
-            Ok::<_, Error>((remote, replicated))
+            Ok::<_, Error>((remote, replicated, shares))
         });
-        let (devices, replicated) = devices.await??;
+        let (devices, replicated, shares) = devices.await??;
         for used in &replicated {
             self.wait_for_replicated(used).await?;
         }
-        let any = !devices.is_empty();
+        let any = !devices.is_empty() || !shares.is_empty();
+        if !shares.is_empty() {
+            // The watch would unmount the shares of a container that has ended.
+            self.shared.acquired.lock().insert(container.to_owned());
+        }
+        for name in &shares {
+            Box::pin(self.open_share(name)).await?;
+        }
         for (options, used) in devices {
             let device = device::read(&options).map_err(Error::Fatal)?.located().await?;
             let used = Use {
                 no_copy: true,
                 ..used
             };
-            self.mount(used, &[], Some(device), RootFs::default()).await?;
+            self.mount(used, &[], Place::Device(device), RootFs::default())
+                .await?;
         }
         Ok(any)
     }
@@ -170,24 +209,18 @@ impl Volumes {
     }
 
     /// Mounts a volume if it is on a server, and fills it if it is new. `all`: the container's volumes.
-    async fn mount(
-        &self,
-        used: Use,
-        all: &[Use],
-        device: Option<device::Device>,
-        image: RootFs,
-    ) -> Result<(), Error> {
+    async fn mount(&self, used: Use, all: &[Use], place: Place, image: RootFs) -> Result<(), Error> {
         let (this, name) = (self.clone(), used.name.clone());
         let mount_points = mount_points(&used, all);
-        let (threads, patience) = match device {
-            Some(_) => (&self.shared.remote_threads, SERVER_TIMEOUT),
-            None => (&self.shared.local_threads, CARD_TIMEOUT),
+        let (threads, patience) = match place {
+            Place::Device(_) | Place::Share => (&self.shared.remote_threads, SERVER_TIMEOUT),
+            Place::Board => (&self.shared.local_threads, CARD_TIMEOUT),
         };
         let mounted = async {
             let lock = self.mount_lock(&used.name).lock_owned().await;
             let work = move || {
                 let _lock = lock;
-                if let Some(device) = device {
+                if let Place::Device(device) = place {
                     device.mount(&this.data(&used.name)).map_err(Error::Fatal)?;
                 }
                 if this.is_replicated(&used.name) {
@@ -244,7 +277,7 @@ impl Volumes {
                     || !has_ended(&self.shared.containers.join(other)))
         };
         match self.users(name) {
-            Ok(users) => users.iter().any(needs),
+            Ok(users) => self.is_share_open(name) || users.iter().any(needs),
             Err(_) => true,
         }
     }
@@ -258,12 +291,7 @@ impl Volumes {
         {
             return fill_subpath(data, path, used, image);
         }
-        let give_to_owner = || {
-            let owner = used.owner;
-            owner.map_or(Ok(()), |(user, group)| {
-                std::os::unix::fs::chown(&data, Some(user), Some(group))
-            })
-        };
+        let give_to_owner = || give_to_owner(&data, used);
         if (used.no_copy && used.owner.is_none()) || (!metadata.filling && !is_empty(&data)) {
             return Ok(());
         }
@@ -294,9 +322,14 @@ impl Volumes {
             own.retain(|used| {
                 !this.is_replicated(&used.name) && this.known_metadata(&used.name).options.is_some()
             });
-            own
+            own.into_iter()
+                .partition::<Vec<Use>, _>(|used| this.is_share_copy(&used.name))
         });
-        for used in own.await? {
+        let (shares, others) = own.await?;
+        for used in shares {
+            Box::pin(self.unmount_share(&used.name, container, has_ended)).await;
+        }
+        for used in others {
             let lock = self.mount_lock(&used.name).lock_owned();
             // A mount for another container may hold it for long, while it waits for the server.
             let Ok(lock) = tokio::time::timeout(UNMOUNT_TIMEOUT, lock).await else {
@@ -319,6 +352,17 @@ impl Volumes {
 
 fn unknown_uses(error: std::io::Error) -> Error {
     Error::Temporary(format!("reading a container's volume list: {error}"))
+}
+
+fn give_to_owner(folder: &Path, used: &Use) -> std::io::Result<()> {
+    let Some((user, group)) = used.owner else {
+        return Ok(());
+    };
+    match std::os::unix::fs::chown(folder, Some(user), Some(group)) {
+        // A file server may choose the owners itself, as NFS does with root_squash.
+        Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => Ok(()),
+        changed => changed,
+    }
 }
 
 fn is_shared_folder(used: &Use) -> bool {
@@ -381,8 +425,6 @@ fn fill_subpath(data: PathBuf, path: &str, used: &Use, image: &RootFs) -> std::i
     if !used.no_copy {
         fill::copy(&image.open()?, &used.target, &folder)?;
     }
-    if let Some((user, group)) = used.owner {
-        std::os::unix::fs::chown(&folder, Some(user), Some(group))?;
-    }
+    give_to_owner(&folder, used)?;
     Ok(nix::unistd::syncfs(std::fs::File::open(&folder)?)?)
 }

@@ -7,14 +7,16 @@ use model::errdefs::Error;
 use std::path::{Path, PathBuf};
 
 impl Volumes {
-    /// Makes an empty folder on a volume's file system, outside its files. The next start or mount removes a folder that a power cut has left.
+    /// Makes an empty folder on a volume's file system, outside its files; for a share, on the board. The next start or mount removes a folder that a power cut has left.
     ///
     /// # Errors
-    /// If the volume's files are on a server, or the folder can't be made.
+    /// If the volume's files are on a device, or the folder can't be made.
     pub fn begin_put_back(&self, name: &str) -> Result<PathBuf, Error> {
         let folder = if self.is_replicated(name) {
             self.folder(name).join(UNFINISHED_RESTORE)
-        } else if self.metadata(name).map_err(Error::internal)?.options.is_some() {
+        } else if self.share(name).is_none()
+            && self.metadata(name).map_err(Error::internal)?.options.is_some()
+        {
             return Err(Error::Conflict(format!(
                 "{name} stores its files externally: restore the backup under another name (bramble restore --as), and copy the folder"
             )));

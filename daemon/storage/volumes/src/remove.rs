@@ -29,6 +29,11 @@ impl Volumes {
     fn remove_as(&self, name: &str, force: bool, entry: Option<SetAside>) -> Result<(), VolumeError> {
         let lock = self.shared.lock.lock();
         self.check_mark(name);
+        if self.share_here(name).is_some() {
+            return Err(VolumeError::Invalid(format!(
+                "remove {name}: it is a share of the cluster: use bramble share rm {name}"
+            )));
+        }
         match self.find(name) {
             None if force => return Ok(()),
             None if !self.unexpected().contains(name) => return Err(VolumeError::NotFound(name.to_owned())),
@@ -74,7 +79,8 @@ impl Volumes {
             }
             // Those who use it may still be on their way to this board.
             let arrives = self.check_not_held(&volume.name).is_err();
-            if arrives || !wanted(&volume) || !self.users(&volume.name)?.is_empty() {
+            let is_share = volume.status.as_ref().is_some_and(|status| status.is_share);
+            if arrives || is_share || !wanted(&volume) || !self.users(&volume.name)?.is_empty() {
                 continue;
             }
             let size = self.size(&volume);

@@ -67,6 +67,12 @@ impl Volumes {
 
     /// Refuses a volume that exists and is not to be replaced, or that is not mounted. Returns true if it is replicated.
     pub(super) fn check_target(&self, name: &str, replace: bool) -> Result<bool, VolumeError> {
+        if self.share(name).is_some() {
+            return Err(VolumeError::Invalid(format!(
+                "{name} is a share: restore the backup under another name (--as NAME)"
+            )));
+        }
+
         let mount = self.replicated.borrow().get(name).cloned();
         if !replace && (mount.is_some() || self.find(name).is_some()) {
             return Err(VolumeError::Invalid(format!(
@@ -148,6 +154,7 @@ impl Volumes {
             // The old options describe where the files used to be.
             options: None,
             filling: false,
+            share: None,
         };
         atomicfile::write_json(&folder.join(metadata::FILE), &metadata).map_err(|error| broken(name, &error))
     }

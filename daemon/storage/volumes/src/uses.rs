@@ -69,7 +69,10 @@ impl Volumes {
         };
         let options = match self.is_replicated(name) {
             true => None,
-            false => self.metadata(name)?.options,
+            false => match self.share(name) {
+                Some(share) => Some(share.source.public_options()),
+                None => self.metadata(name)?.options,
+            },
         };
         let mut tasks = Vec::new();
         for id in self.users(name).map_err(|error| unknown(&error))? {

@@ -24,6 +24,9 @@ impl Containers {
         if let Some(replicated) = self.create_replicated(&all, id, &new).await? {
             return Ok(replicated);
         }
+        if let Some(share) = self.create_share(&new).await? {
+            return Ok(share);
+        }
         if let Some(known) = find(&all, &new.name)
             && model::check_volume_name(&new.name).is_ok()
         {

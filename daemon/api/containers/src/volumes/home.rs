@@ -36,7 +36,13 @@ pub(crate) fn home<'a>(
     };
     // A user has decided to go on without the copy on a lost board.
     let is_current = |one: &&ClusterVolume| one.standing != Standing::Superseded || !one.away;
-    let named = names.iter().filter_map(chosen).filter(is_current);
+    // Every board has the shares.
+    let is_share = |name: &&&str| find(all, name).is_some_and(ClusterVolume::is_share);
+    let named = names
+        .iter()
+        .filter(|name| !is_share(name))
+        .filter_map(chosen)
+        .filter(is_current);
     let (replicated, found): (Vec<_>, Vec<_>) = named.partition(|one| one.replicated.is_some());
     if let Some(error) = found
         .iter()

@@ -8,6 +8,7 @@ mod create;
 mod home;
 mod replicated;
 mod replicated_state;
+mod shares;
 
 pub(crate) use home::home;
 pub use replicated_state::ReplicatedVolumeState;
@@ -106,11 +107,11 @@ impl ClusterVolume {
         self.volume.status.as_ref().is_none_or(|status| status.in_use)
     }
 
-    /// Sorts volumes of one name: a replicated one comes first, then by their standing. Of equals, one that is used or has files comes first, then
+    /// Sorts volumes of one name: a replicated one or a share comes first, then by their standing. Of equals, one that is used or has files comes first, then
     /// one of which that is not known, then a fresh one; of these the oldest.
     fn rank(&self) -> (bool, Standing, bool, bool, Timestamp, &str) {
         (
-            self.replicated.is_none(),
+            self.replicated.is_none() && !self.is_share(),
             self.standing,
             self.is_fresh(),
             self.away,
@@ -122,6 +123,11 @@ impl ClusterVolume {
     /// The volume as clients see it: the same when it is created, found and listed, whoever uses it meanwhile.
     pub fn shown(self) -> Volume {
         let status = match self.replicated {
+            None if self.is_share() => Some(VolumeStatus {
+                is_share: true,
+                also_on: self.also_on,
+                ..VolumeStatus::default()
+            }),
             Some(_) => self.volume.status.map(|status| VolumeStatus {
                 in_use: false,
                 also_on: self.also_on,
@@ -167,6 +173,7 @@ impl Containers {
         for of_board in join_all(others.map(|node| self.volumes_of_other(node))).await {
             found.extend(of_board);
         }
+        shares::merge(&mut found);
         let known = self.cluster.local_volumes().await;
         for one in &mut found {
             one.standing = Standing::of(one, &known);

@@ -5,9 +5,11 @@ use controlapi::alerts;
 use controlapi::image_names::{self, Access};
 use model::alert::{AlertFallback, Alerting};
 use model::board_settings::{BoardSettings, LiveOrder};
+use model::ups::UpsOrder;
 use model::{Node, NodeId, ReplicatedVolume};
 use rpc::proto::{self, from_leader::Message};
 use state::{Kind as _, View};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +23,8 @@ pub(super) struct Common {
     pub image_access: Access,
     /// For its senders only.
     pub alert_fallback: Option<AlertFallback>,
+    /// The order about the UPS, and the nodes that get it.
+    ups: Option<(UpsOrder, BTreeSet<NodeId>)>,
     /// For the standby.
     pub manager_start: u64,
     volume_names: Vec<String>,
@@ -40,6 +44,7 @@ impl Common {
             managers,
             image_access: image_names::trusted_access(view),
             alert_fallback: alerts::fallback(view),
+            ups: controlapi::ups::order(view),
             manager_start: controlapi::standby::manager_start(view),
             volume_names: view.volumes().map(|volume| volume.spec.name.clone()).collect(),
             board_settings: controlapi::board_settings::stored(view).cloned(),
@@ -66,12 +71,19 @@ impl Common {
         }
     }
 
+    /// The login and the order of stops for an outage, if the cluster has a UPS and trusts the node.
+    pub fn ups_order(&self, node: &NodeId) -> Option<&UpsOrder> {
+        let (order, readers) = self.ups.as_ref()?;
+        readers.contains(node).then_some(order)
+    }
+
     /// True if it is the same by both views.
     pub fn is_unchanged(old: &View, new: &View) -> bool {
         old.cluster() == new.cluster()
             && Node::table(old).ptr_eq(Node::table(new))
             && BoardSettings::table(old).ptr_eq(BoardSettings::table(new))
             && Alerting::table(old).ptr_eq(Alerting::table(new))
+            && controlapi::ups::has_same_order(old, new)
             && ReplicatedVolume::table(old).ptr_eq(ReplicatedVolume::table(new))
     }
 

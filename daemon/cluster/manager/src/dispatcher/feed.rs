@@ -198,7 +198,12 @@ fn with_other_orders(old: &View, new: &View) -> Concerned {
     fn is_same<K: Kind>(old: &View, new: &View) -> bool {
         K::table(old).ptr_eq(K::table(new))
     }
-    let are_same = [is_same::<Secret>, is_same::<Config>, is_same::<ImageName>];
+    let are_same = [
+        is_same::<Secret>,
+        is_same::<Config>,
+        is_same::<ImageName>,
+        is_same::<model::Share>,
+    ];
     if old.cluster() != new.cluster() || !are_same.iter().all(|is_same| is_same(old, new)) {
         return Concerned::All;
     }

@@ -30,6 +30,7 @@ mod registration;
 mod registration_tests;
 mod session;
 pub mod sessions;
+mod shares;
 mod sleep;
 mod volumes;
 

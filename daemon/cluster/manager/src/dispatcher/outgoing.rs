@@ -60,7 +60,13 @@ pub(super) async fn run(
                 reached_until: &|task: &Task| inner.network_states.reached_until(task, &is_gone, looked),
                 now: looked,
             };
-            let changes = assignments::changes(view, &node.id, &mut assigned, &connections);
+            let mut changes = assignments::changes(view, &node.id, &mut assigned, &connections);
+            if super::shares::lacks_shares(node) {
+                changes
+                    .tasks
+                    .iter_mut()
+                    .for_each(|task| super::shares::spell_out(view, task));
+            }
             if let Err(status) = assign(view, &changes, &mut number, out).await {
                 return status;
             }
@@ -146,6 +152,7 @@ struct SentState {
     role: Option<proto::Role>,
     join_key: Option<Hidden<String>>,
     board_settings: Option<model::board_settings::LiveOrder>,
+    shares: Option<Vec<model::Share>>,
     /// Copies of replicated volumes, and whether the list was confirmed.
     volumes: Option<(Vec<VolumeAssignment>, bool)>,
     image_names: Option<(Table<ImageName>, Access)>,
@@ -175,7 +182,9 @@ impl SentState {
         messages.extend(common.messages_since(before.as_deref()));
         messages.extend(self.update_join_key(view, node));
         messages.extend(update_alert_fallback(before.as_deref(), common, node));
+        messages.extend(update_ups_order(before.as_deref(), common, node));
         messages.extend(self.update_board_settings(common, node));
+        messages.extend(self.update_shares(view, node));
         messages.extend(self.update_image_names(view, node, common));
         let role = proto::Role {
             // It has a number until it is out of the quorum: to close its store before would lose its vote.
@@ -238,6 +247,18 @@ impl SentState {
         Some(from_leader::Message::Volumes(message))
     }
 
+    fn update_shares(&mut self, view: &View, node: &Node) -> Option<from_leader::Message> {
+        let shares = (!super::shares::lacks_shares(node)).then(|| super::shares::of_node(view, node))?;
+        if self.shares.as_ref() == Some(&shares) {
+            return None;
+        }
+        let message = proto::Shares {
+            shares: rpc::encode(&shares),
+        };
+        self.shares = Some(shares);
+        Some(from_leader::Message::Shares(message))
+    }
+
     fn update_board_settings(&mut self, common: &Common, node: &Node) -> Option<from_leader::Message> {
         node.description.settings.as_ref()?;
         let order = common.live_settings(&node.id);
@@ -251,6 +272,16 @@ impl SentState {
         self.board_settings = Some(order);
         Some(from_leader::Message::BoardSettings(message))
     }
+}
+
+/// The order about the UPS, if it has changed for this node. A node without one is sent nothing until it has had one in this session.
+fn update_ups_order(before: Option<&Common>, common: &Common, node: &Node) -> Option<from_leader::Message> {
+    let order = common.ups_order(&node.id);
+    let is_news = before.and_then(|before| before.ups_order(&node.id)) != order;
+    is_news.then(|| {
+        let order = order.map(rpc::encode).unwrap_or_default();
+        from_leader::Message::UpsOrder(proto::UpsOrder { order })
+    })
 }
 
 /// The settings for alerts without a leader, if they have changed for this node. They have secrets, so only their senders get them.

@@ -52,9 +52,13 @@ impl Container {
     /// Kills all processes, and waits for the first process to exit.
     pub(super) async fn kill_and_wait(&self) -> Result<(), Error> {
         self.kill(9, true).await?;
-        match tokio::time::timeout(KILL_TIMEOUT, self.wait_exit()).await {
-            Ok(ended) => ended,
-            Err(_) => {
+        let ended = self
+            .engine
+            .volumes
+            .exit_despite_shares(&self.id, KILL_TIMEOUT, self.wait_exit());
+        match Box::pin(ended).await {
+            Some(ended) => ended,
+            None => {
                 self.hang_watch().note();
                 Err(Error::Temporary(
                     "a killed process has not exited yet: waiting for the kernel".to_owned(),
@@ -117,7 +121,15 @@ impl Controller for Container {
     fn progress(&self) -> Option<String> {
         let container = self.task.spec.container_spec.as_ref()?;
         let image = self.engine.images.progress(container.image.as_deref()?);
-        image.or_else(|| self.engine.volumes.progress(container))
+        let of_volumes = image.or_else(|| self.engine.volumes.progress(container));
+        of_volumes.or_else(|| self.engine.volumes.share_wait(container))
+    }
+
+    fn lacks_share(&self) -> bool {
+        let wait = self
+            .spec()
+            .and_then(|container| self.engine.volumes.share_wait(container));
+        wait.is_some() && wait == self.progress()
     }
 
     fn lacks_data(&self) -> bool {

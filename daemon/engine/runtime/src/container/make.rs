@@ -202,9 +202,24 @@ impl Container {
         let volumes = &self.engine.volumes;
         let mut later = self.handed_over_volumes().to_vec();
         later.retain(|name| !volumes.is_open(name));
-        volumes
-            .acquire_except(&self.id, uses, root(layers), &later)
-            .await?;
+        let image = root(layers);
+        loop {
+            match volumes
+                .acquire_except(&self.id, uses.clone(), image.clone(), &later)
+                .await
+            {
+                // A user waits for a standalone container's answer. After a boot, its agent retries.
+                Err(Error::Because(model::errdefs::Reason::WaitsForShare, text))
+                    if self.task.is_standalone() =>
+                {
+                    return Err(Error::Temporary(text));
+                }
+                Err(Error::Because(model::errdefs::Reason::WaitsForShare, _)) => {
+                    Box::pin(volumes.wait_for_shares(&self.id)).await;
+                }
+                acquired => break acquired?,
+            }
+        }
         // Another container may create a standalone container's folder before the start.
         if !later.is_empty() || self.task.is_standalone() {
             return Ok(());

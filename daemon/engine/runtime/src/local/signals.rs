@@ -8,6 +8,7 @@ use crate::sleep::Marker;
 use crate::standalone::Process;
 use containerd_client::services::v1::{PauseTaskRequest, ResizePtyRequest};
 use exec::local::LocalEvents as _;
+use fsutil::threads::run_blocking;
 use model::errdefs::Error;
 use model::{LocalContainer, LocalState, WaitCondition};
 use std::sync::Arc;
@@ -59,7 +60,7 @@ impl Local {
         }
         if number == SIGKILL {
             let ended = self.exit_code(container, WaitCondition::NotRunning);
-            match killed(container, ended).await {
+            match killed(&self.engine.volumes, container, ended).await {
                 // A container that is removed at its exit can't be waited for any more.
                 Err(_) if !self.is_there(&container.id).await? => {}
                 ended => drop(ended?),
@@ -170,7 +171,7 @@ impl Local {
             return ended;
         }
         self.ask_to_end(container, SIGKILL).await?;
-        killed(container, ended).await
+        killed(&self.engine.volumes, container, ended).await
     }
 
     /// Asks it to end and kills it after a while: the service's grace period unless `grace` says another one.
@@ -243,6 +244,11 @@ impl Local {
                         container_id: id.clone(),
                     };
                     let paused = self.engine.client.tasks().pause(request).await;
+                    if paused.is_err() {
+                        // runc gives up on a process that waits for a file server, but leaves the others frozen.
+                        let group = crate::oci::control_group(&container.task, id);
+                        run_blocking(move || crate::cgroup::thaw(&group)).await.ok();
+                    }
                     paused.map_err(not_running(id))?;
                 }
                 self.engine
@@ -298,10 +304,11 @@ impl Local {
 
 /// Waits for the end of a process that was sent SIGKILL.
 async fn killed<T>(
+    volumes: &volumes::Volumes,
     container: &LocalContainer,
     ended: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
-    let ended = tokio::time::timeout(KILL_TIMEOUT, ended).await;
+    let ended = Box::pin(volumes.exit_despite_shares(&container.id, KILL_TIMEOUT, ended)).await;
     let name = container.task.name();
-    ended.map_err(|_| Error::Internal(format!("container {name} did not exit after SIGKILL")))?
+    ended.ok_or_else(|| Error::Internal(format!("container {name} did not exit after SIGKILL")))?
 }

@@ -214,6 +214,21 @@ impl Controller for StandaloneController {
         process.container().shutdown().await
     }
 
+    async fn suspend(&self) -> Result<(), Error> {
+        let process = self.process();
+        let _lock = process.lock.lock().await;
+        if !process.container().observe().await?.running {
+            return Ok(());
+        }
+
+        // With the note of a hold, it starts again whatever its restart policy.
+        let folder = process.folder();
+        if let Err(error) = run_blocking(move || holds::note(&folder)).await? {
+            tracing::warn!(%error, "recording a container's hold marker failed");
+        }
+        process.container().shutdown().await
+    }
+
     async fn terminate(&self) -> Result<(), Error> {
         self.container().terminate().await
     }
