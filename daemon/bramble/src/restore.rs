@@ -21,6 +21,7 @@ Examples:
                                                restore one file
   bramble restore --lost                       restore replicated volumes whose boards are all lost
   bramble restore --cluster /mnt/usb/backups   after all boards are lost: restore everything on new ones
+  bramble restore --cluster share:nas/backups  the same from a NAS, after bramble share add
   bramble restore --cluster sftp:me@nas:/home/backups
                                                the same from a server
 

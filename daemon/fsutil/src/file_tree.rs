@@ -6,6 +6,7 @@
 mod access;
 mod archives;
 mod attributes;
+mod copy_back;
 mod keeping;
 mod listing;
 mod packing;

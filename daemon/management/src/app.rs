@@ -270,6 +270,9 @@ pub struct AppStatus {
     pub entrances: Vec<crate::Entrance>,
     /// The volumes and folders that its programs can't do without.
     pub volumes: Vec<AppVolume>,
+    /// The shares that it includes in backups. No board has their files, and the app's restore leaves them alone.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub saved_shares: Vec<AppVolume>,
     /// The volumes that other apps mount too, each with those apps.
     pub shared_volumes: Vec<(String, Vec<String>)>,
     /// Its other anonymous volumes. A volume that only an image declares is known from its first backup on.
@@ -356,9 +359,16 @@ impl AppStatus {
         named.chain(anonymous.map(|one| (one.title(), &one.volume)))
     }
 
+    /// The shares that it includes in backups, each with a name for people.
+    pub fn titled_shares(&self) -> impl Iterator<Item = (Notice, &AppVolume)> {
+        let all = self.saved_shares.iter();
+        all.map(|share| (Notice::volume(&share.name), share))
+    }
+
     /// The mention of the volume with this title.
     fn titled(&self, title: &str) -> Notice {
-        let mut titles = self.titled_volumes().map(|(title, _)| title);
+        let all = self.titled_volumes().chain(self.titled_shares());
+        let mut titles = all.map(|(title, _)| title);
         titles
             .find(|known| known.text == title)
             .unwrap_or_else(|| title.into())

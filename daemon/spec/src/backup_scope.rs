@@ -4,7 +4,7 @@ use crate::folder;
 use model::{ContainerSpec, Contents, Mount, TaskSpec, path_parts};
 use std::collections::BTreeSet;
 
-/// Lists the mount points of the board's folders that are saved.
+/// Lists the mount points of the shares and the board's folders that are saved.
 pub const INCLUDE_LABEL: &str = "bramble.backup.include";
 /// Lists the paths that are left out.
 pub const EXCLUDE_LABEL: &str = "bramble.backup.exclude";
@@ -14,7 +14,7 @@ const MAX_LENGTH: usize = 2048;
 /// What one container's labels choose.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BackupChoice {
-    /// The folders by their paths on the board, and the volumes with `device` by their names.
+    /// The folders by their paths on the board, and the shares and other volumes with `device` by their names.
     pub included: BTreeSet<String>,
     /// Volumes and folders, each with a pattern of [`model::Exclusions`].
     pub excluded: BTreeSet<(String, String)>,
@@ -72,9 +72,10 @@ impl BackupChoice {
             .as_ref()
             .and_then(|options| options.driver_config.as_ref());
         let options = driver.and_then(|driver| driver.options.as_ref());
+        let options = options.filter(|options| model::ShareSource::of_options(options).is_none());
         if let Some((options, device)) = options.and_then(|options| Some((options, options.get("device")?))) {
             let path = folder(device).filter(|_| Contents::of_options(options) == Contents::Device);
-            model::check_data_name(&path.ok_or("the volume's device is not a folder of the board")?)?;
+            model::check_data_name(&path.ok_or("the volume is neither a share nor a folder of the board")?)?;
         }
         if let Some(other) = self
             .included
@@ -142,12 +143,14 @@ mod tests {
 
     fn choice(label: &str, value: &str) -> Result<BackupChoice, String> {
         let nfs = json!({ "DriverConfig": { "Options": { "type": "nfs", "device": ":/films" } } });
+        let tmpfs = json!({ "DriverConfig": { "Options": { "type": "tmpfs", "device": "tmpfs" } } });
         let mounts = json!([
             { "Type": "volume", "Source": "db", "Target": "/data", "VolumeOptions": { "Subpath": "app" } },
             { "Type": "bind", "Source": "/srv/photos/", "Target": "/data/photos" },
             { "Type": "bind", "Source": "/srv", "Target": "/all" },
             { "Type": "bind", "Source": "/etc", "Target": "/host" },
             { "Type": "volume", "Source": "films", "Target": "/films", "VolumeOptions": nfs },
+            { "Type": "volume", "Source": "memory", "Target": "/memory", "VolumeOptions": tmpfs },
         ]);
         BackupChoice::of(
             &serde_json::from_value(json!({ "Labels": { label: value }, "Mounts": mounts })).unwrap(),
@@ -162,6 +165,12 @@ mod tests {
                 .included
                 .contains("/srv/photos")
         );
+        assert!(
+            choice(INCLUDE_LABEL, "/films")
+                .unwrap()
+                .included
+                .contains("films")
+        );
         let excluded = choice(EXCLUDE_LABEL, "/data, /data/photos/*/thumbs, /films")
             .unwrap()
             .excluded;
@@ -175,7 +184,7 @@ mod tests {
             "/srv/photos",
             "/data/photos/2026",
             "/host",
-            "/films",
+            "/memory",
             "/all,/data/photos",
         ] {
             assert!(choice(INCLUDE_LABEL, value).is_err(), "{value}");

@@ -86,6 +86,7 @@ fn backups(apps: &[(&str, &AppStatus)], now: Timestamp) -> Option<String> {
 fn backup_times(status: &AppStatus) -> Vec<Option<Timestamp>> {
     let included = status.titled_volumes().filter(|(_, volume)| !volume.is_left_out);
     included
+        .chain(status.titled_shares())
         .map(|(_, volume)| volume.last_backup.as_ref().map(|backup| backup.time))
         .collect()
 }

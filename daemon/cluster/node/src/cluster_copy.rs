@@ -10,7 +10,7 @@ use crate::statedir::{formats, membership, set_aside};
 use anyhow::Context as _;
 use management::Recovery;
 use manager::RecoveryInput;
-use model::{NodeId, SecretId, SecretSpec, Timestamp};
+use model::{NodeId, SecretId, SecretSpec, Share, Timestamp};
 use state::{Transaction, View};
 use std::path::Path;
 use std::sync::Arc;
@@ -48,7 +48,7 @@ pub fn write_cluster_copy(node: &Node, to: &Path) -> anyhow::Result<()> {
 
 /// Makes a copy that was restored into `folder` begin with the restore of its cluster on this board, and returns the saved manager, what
 /// the restore has to do, and the store as it was saved.
-/// `place`: where its backups go from then on. Blocks.
+/// `place`: where its backups go from then on, with the share that has that place. Blocks.
 ///
 /// # Errors
 /// If its store can't be read or written.
@@ -56,7 +56,7 @@ pub fn begin_restore(
     node: &Node,
     folder: &Path,
     mut input: RecoveryInput,
-    place: SecretSpec,
+    place: (SecretSpec, Option<Share>),
 ) -> anyhow::Result<(NodeId, Recovery, View)> {
     let (now, mut recovery, mut saved) = (Timestamp::now(), None, View::default());
     edit_copy(folder, |view, me| {
@@ -69,7 +69,7 @@ pub fn begin_restore(
     })?;
     let id = SecretId::generate(&mut rand::rng());
     edit_copy(folder, |view, _| {
-        manager::backup_places::set(view, id.as_str(), place, now).ok()
+        manager::backup_places::set_restored(view, id.as_str(), place, now).ok()
     })?;
     adopt_card(node, folder)?;
     Ok((input.me, *recovery.unwrap_or_default(), saved))

@@ -374,7 +374,8 @@ impl ClusterRestore {
             let time = saved.timestamp().strftime("%Y-%m-%d %H:%M UTC");
             format!("The last backup of the cluster's settings can't be read: the one from {time} stands in.")
         });
-        let (place, node) = (self.place_secret(request, &input), self.node.clone());
+        let share = self.places.share_of(&request.repository);
+        let (place, node) = ((self.place_secret(request, &input), share), self.node.clone());
         let begun = run_blocking(move || {
             check_formats(&folder)?;
             input.images = atomicfile::read_json(&folder.join(IMAGES))?.unwrap_or_default();

@@ -4,6 +4,7 @@
 //!  on_board, put_back, on_leader: the steps of operations ── requests, answer: to and from their work
 //!  work ─┬─ places, process: the repository, and the job itself
 //!        ├─ save: this board's volumes ──────────── moment ── barriers: with other boards
+//!        ├─ shares: an included share, and the mounts of jobs
 //!        ├─ images: those that users have named
 //!        ├─ cluster: a manager's store and keys
 //!        └─ restore: volumes
@@ -30,6 +31,7 @@ mod requests;
 mod restore;
 mod save;
 mod scope;
+mod shares;
 
 pub use disaster_recovery::ClusterRestore;
 pub(crate) use on_leader::LeaderSteps;

@@ -53,7 +53,15 @@ impl Backups {
         lines: Lines,
     ) -> Result<(), Error> {
         let request = requests::for_step(repository, operation, step);
-        let repository = self.places.of_step(repository).await?;
+        // A backup fails at once without its share, as it holds the board's slot. A restore waits for the server.
+        let repository = match request.action {
+            BackupAction::Save => self.places.of_request(&request).await?,
+            _ => self.places.of_step(repository).await?,
+        };
+        if let Some(name) = &request.scope.share {
+            let saving = self.save_share(name, &request, &repository, &lines);
+            return Box::pin(saving).await.map_err(Error::Invalid);
+        }
         // After a reboot the step arrives before containerd answers, and before replicated volumes are mounted.
         let containers = self.runtime.local().containers().await;
         containers.map_err(|error| Error::Unavailable(error.to_string()))?;

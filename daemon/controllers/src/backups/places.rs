@@ -1,16 +1,19 @@
-//! Finds the way from this board to a repository: on a server, in a local folder, or on another board's disk.
+//! Finds the way from this board to a repository: on a server, on a share, in a local folder, or on another board's disk.
 
+use super::process::Job;
+use super::shares::HeldShare;
 use crate::ClusterAccess;
-use backup::job::{Job, Work};
+use backup::job::Work;
 use backup::place::{Access, Location, Place, Way, without_password};
 use containers::Cluster as _;
 use management::StepRepository;
-use model::{Hidden, Node, NodeState};
+use model::{Hidden, Node, NodeState, Share, ShareLocation};
 use server::Error;
 use server::backend::backups::BackupRequest;
 use server::peers::{Target, calls};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use volumes::Volumes;
 
 /// The wait for the leader's word on a board. Without that word, the board is simply asked.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -21,24 +24,30 @@ pub(super) struct Repository {
     key: String,
     /// The other place, with its key.
     spare: Option<(Place, String)>,
+    /// The shares that have these places.
+    shares: Vec<HeldShare>,
 }
 
 impl Repository {
     /// Its folder, if this board has it.
     pub fn folder(&self) -> Option<&Path> {
         match &self.place.way {
-            Way::Folder(folder) => Some(folder),
-            Way::Rest(..) | Way::S3(_) | Way::Sftp(_) => None,
+            Way::Folder(folder) if ShareLocation::parse(&self.place.name).is_none() => Some(folder),
+            Way::Folder(_) | Way::Rest(..) | Way::S3(_) | Way::Sftp(_) => None,
         }
     }
 
     /// A job that does this work there.
     pub fn job(&self, work: Work) -> Job {
-        Job {
+        let input = backup::job::Job {
             place: self.place.clone(),
             key: self.key.clone(),
             spare: self.spare.clone(),
             work,
+        };
+        Job {
+            input,
+            shares: self.shares.clone(),
         }
     }
 }
@@ -49,17 +58,32 @@ pub(crate) struct Places {
     cluster: ClusterAccess,
     /// The Engine API's socket, by which jobs reach other boards.
     api_socket: PathBuf,
+    volumes: Volumes,
 }
 
 impl Places {
-    pub fn new(cluster: ClusterAccess, api_socket: PathBuf) -> Self {
-        Self { cluster, api_socket }
+    pub fn new(cluster: ClusterAccess, api_socket: PathBuf, volumes: Volumes) -> Self {
+        Self {
+            cluster,
+            api_socket,
+            volumes,
+        }
     }
 
-    /// The repository that a request names.
+    /// The share that has a location.
+    pub(super) fn share_of(&self, location: &str) -> Option<Share> {
+        self.volumes.share(ShareLocation::parse(location)?.share)
+    }
+
+    /// The repository that a request names. A share whose server is away fails the request for good: retries would hold the board's slot.
     pub(super) async fn of_request(&self, request: &BackupRequest) -> Result<Repository, Error> {
-        self.repository(&request.repository, &request.key, &request.access)
-            .await
+        let found = self.repository(&request.repository, &request.key, &request.access);
+        found.await.map_err(|error| match error {
+            Error::Unavailable(reason) if self.share_of(&request.repository).is_some() => {
+                Error::Conflict(reason)
+            }
+            error => error,
+        })
     }
 
     /// The repository of a step. A restore does without a spare that can't be reached.
@@ -68,8 +92,11 @@ impl Places {
             async |at: &StepRepository| self.repository(at.location.reveal(), &at.key, &at.access).await;
         let mut own = find(step).await?;
 
-        if let Some(other) = &step.spare {
-            own.spare = find(other).await.ok().map(|other| (other.place, other.key));
+        if let Some(other) = &step.spare
+            && let Ok(other) = find(other).await
+        {
+            own.spare = Some((other.place, other.key));
+            own.shares.extend(other.shares);
         }
         Ok(own)
     }
@@ -82,7 +109,14 @@ impl Places {
         access: &Hidden<serde_json::Value>,
     ) -> Result<Repository, Error> {
         let access = Access::read(access.reveal()).map_err(Error::Invalid)?;
+        let mut shares = Vec::new();
         let (name, way) = match Location::parse(location).map_err(Error::Invalid)? {
+            Location::Share { share, folder } => {
+                let share = HeldShare::open(&self.volumes, &share).await?;
+                let way = Way::Folder(share.path().join(folder));
+                shares.push(share);
+                (location.to_owned(), way)
+            }
             Location::Server(way) => (without_password(location), way),
             Location::Board { board, folder } => {
                 let way = self.way_to_board(location, board, folder).await?;
@@ -94,6 +128,7 @@ impl Places {
             place: Place { name, way, access },
             key: key.reveal().clone(),
             spare: None,
+            shares,
         })
     }
 

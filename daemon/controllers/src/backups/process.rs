@@ -1,7 +1,8 @@
 //! Backup jobs, each in its own process.
 
+use super::shares::{HeldShare, unless_lost};
 use crate::lines::Lines;
-use backup::job::{EXIT_UNREACHABLE, Job, WARNING};
+use backup::job::{EXIT_UNREACHABLE, WARNING};
 use backup::place::Way;
 use bytes::{Bytes, BytesMut};
 use futures::future::OptionFuture;
@@ -27,6 +28,14 @@ const MAX_LINE: u64 = 16 << 20;
 /// The grace period for a stopped job to remove its lock from the repository.
 const GRACE: Duration = Duration::from_secs(5);
 
+/// A job that is to be run.
+pub(super) struct Job {
+    /// What its process is told.
+    pub input: backup::job::Job,
+    /// The shares that it needs. It fails when one of them is lost, as its system calls would wait for ever.
+    pub shares: Vec<HeldShare>,
+}
+
 /// A running job; it ends when this value is dropped.
 pub(super) struct Process {
     child: Child,
@@ -35,11 +44,17 @@ pub(super) struct Process {
     out: BufReader<ChildStdout>,
     /// The last line of its standard error: the reason of a failure.
     reason: Option<JoinHandle<String>>,
+    shares: Vec<HeldShare>,
 }
 
 impl Process {
     /// Starts a job.
     pub async fn start(job: &Job) -> Result<Self, Error> {
+        let started = unless_lost(&job.shares, Self::spawn(&job.input, job.shares.clone()));
+        started.await.map_err(Error::Unavailable)?
+    }
+
+    async fn spawn(job: &backup::job::Job, shares: Vec<HeldShare>) -> Result<Self, Error> {
         let failed = |error: std::io::Error| Error::Internal(format!("starting a backup job: {error}"));
         let group = fsutil::threads::run_blocking(runtime::memory::background_group)
             .await
@@ -88,13 +103,15 @@ impl Process {
             input: job_in,
             out: BufReader::new(out),
             reason: Some(reason),
+            shares,
         })
     }
 
     /// Reads more of its output; nothing at the end.
     pub async fn read(&mut self) -> std::io::Result<Bytes> {
         let mut piece = BytesMut::with_capacity(CHUNK_SIZE);
-        self.out.read_buf(&mut piece).await?;
+        let read = unless_lost(&self.shares, self.out.read_buf(&mut piece)).await;
+        read.map_err(std::io::Error::other)??;
         Ok(piece.freeze())
     }
 
@@ -105,7 +122,7 @@ impl Process {
             self.input.write_u32(length).await?;
             self.input.write_all(message).await
         };
-        match sent.await {
+        match unless_lost(&self.shares, sent).await? {
             Ok(()) => Ok(()),
             Err(_) => Err(self.failure().await),
         }
@@ -113,8 +130,9 @@ impl Process {
 
     /// Passes its progress on until it has a result. `id`: what the progress is about, unless the job says so.
     pub async fn result<T: DeserializeOwned>(&mut self, id: &str, lines: &Lines) -> Result<T, String> {
+        let shares = self.shares.clone();
         let result = tokio::select! {
-            result = self.pass_on(id.into(), lines) => result?,
+            result = unless_lost(&shares, self.pass_on(id.into(), lines)) => result??,
             // A job whose disk hangs prints nothing more, and would block all other backup jobs on this board.
             () = lines.closed() => return Err("the client disconnected".to_owned()),
         };
@@ -151,6 +169,10 @@ impl Process {
 
     /// True if the job has ended for a reason that may pass: its repository did not answer, or the board shuts down.
     pub fn was_interrupted(&mut self) -> bool {
+        if self.shares.iter().any(HeldShare::is_lost) {
+            return true;
+        }
+
         let status = self.child.try_wait().ok().flatten();
         status.is_some_and(|status| {
             status.code() == Some(i32::from(EXIT_UNREACHABLE))
@@ -162,7 +184,8 @@ impl Process {
     pub async fn kill(mut self) {
         drop(self.input);
         if tokio::time::timeout(GRACE, self.child.wait()).await.is_err()
-            && let Err(error) = self.child.kill().await
+            // A process can't exit while it has unwritten pages for a server that is away.
+            && let Ok(Err(error)) = tokio::time::timeout(GRACE, self.child.kill()).await
         {
             tracing::warn!(%error, "killing a backup job failed");
         }
@@ -173,7 +196,8 @@ impl Process {
     /// # Errors
     /// The reason of its failure.
     pub async fn end(&mut self) -> Result<(), String> {
-        let status = self.child.wait().await.map_err(|error| error.to_string())?;
+        let status = unless_lost(&self.shares, self.child.wait()).await?;
+        let status = status.map_err(|error| error.to_string())?;
         if status.success() {
             return Ok(());
         }

@@ -1,11 +1,13 @@
-//! Restores a file or folder within a volume that stays in use: a job fetches it beside the volume, and renames move it in.
+//! Restores a file or folder within a volume that stays in use: a job fetches it beside the volume, and renames move it in. A share
+//! gets a copy.
 
 use super::answer::Answer;
-use super::process::Process;
+use super::process::{Job, Process};
+use super::shares::{HeldShare, unless_lost};
 use super::{Backups, Repository};
 use crate::lines::Lines;
 use crate::{Need, Room};
-use backup::job::{Job, Work};
+use backup::job::Work;
 use backup::{Measured, Restored, Reuse, StagedRestore};
 use executor::StepContext;
 use fsutil::threads::run_blocking;
@@ -18,7 +20,7 @@ use serde_json::json;
 use server::Error;
 use server::peers::calls::MAX_LINE;
 use std::path::PathBuf;
-use volumes::VolumeFiles;
+use volumes::{VolumeFiles, Volumes};
 
 impl Backups {
     /// Returns once the fetched files are in place or removed, also if the step is cancelled. The caller holds the backup slot.
@@ -54,6 +56,9 @@ impl Backups {
         };
         let fetching = |lines| fetch(&repository, &self.room, restore, spec, lines);
         let done = match Box::pin(self.follow_fetch(context, &step, fetching)).await {
+            Ok(output) if volumes.share(&spec.volume).is_some() => {
+                Box::pin(copy_in(&volumes, &files, source, spec, output)).await
+            }
             Ok(output) if spec.is_repair => repair(&files, source, spec, output).await,
             Ok(output) => move_in(&files, source, spec, Some(context.operation.clone()))
                 .await
@@ -184,9 +189,7 @@ async fn move_in(
     } = spec.clone();
     let moved = files.run(move |files| {
         if source.symlink_metadata().is_err() {
-            return Err(Error::Invalid(format!(
-                "the backup of {from} is damaged: choose another backup"
-            )));
+            return Err(damaged(&from));
         }
 
         let Some(id) = undo.filter(|_| replace) else {
@@ -198,4 +201,35 @@ async fn move_in(
         })
     });
     moved.await
+}
+
+/// Copies the fetched files to a share's server. Nothing is set aside there.
+async fn copy_in(
+    volumes: &Volumes,
+    files: &VolumeFiles,
+    source: PathBuf,
+    spec: &PutBack,
+    mut output: StepOutput,
+) -> Result<StepOutput, Error> {
+    let share = HeldShare::open(volumes, &spec.volume).await?;
+
+    let PutBack {
+        from, to, replace, ..
+    } = spec.clone();
+    let copying = files.with(move |tree| match source.symlink_metadata() {
+        Ok(_) => tree.copy_back(&source, &to, replace),
+        Err(_) => Err(damaged(&from)),
+    });
+    let skipped = unless_lost(&[share], copying)
+        .await
+        .map_err(Error::Unavailable)??;
+
+    output
+        .notes
+        .extend(skipped.iter().map(|line| format!("not put back: {line}")));
+    Ok(output)
+}
+
+fn damaged(path: &str) -> Error {
+    Error::Invalid(format!("the backup of {path} is damaged: choose another backup"))
 }

@@ -26,6 +26,8 @@ pub(super) fn candidates(volumes: &Volumes, scope: &BackupScope) -> Vec<(String,
 
 /// Held until a group's folders are unmounted, as the next backup mounts them at the same places.
 static MOUNTING: Mutex<()> = Mutex::const_new(());
+/// The same for an included share.
+static MOUNTING_SHARE: Mutex<()> = Mutex::const_new(());
 
 /// Drops mounts on a blocking thread, and then lets the next group mount.
 fn unmount_in_background(views: impl Send + 'static, turn: MutexGuard<'static, ()>) {
@@ -86,6 +88,31 @@ impl Prepared {
             lines.send(&json!({ "id": name, "error": error })).await?;
         }
         Ok(prepared)
+    }
+
+    /// A share that is mounted at `path`.
+    pub async fn of_share(
+        volumes: &Volumes,
+        name: &str,
+        path: &Path,
+        excluded: Exclusions,
+    ) -> Result<Self, String> {
+        let (volumes, name, path) = (volumes.clone(), name.to_owned(), path.to_owned());
+
+        // The view's place is the share's own, so a mount that hangs need not keep other apps' folders waiting.
+        let turn = MOUNTING_SHARE.lock().await;
+        let preparing = run_blocking(move || {
+            let view = volumes.view_share(&name, &path, &excluded)?;
+            std::io::Result::Ok(Self {
+                views: vec![view],
+                turn: Some(turn),
+                excluded: [(name, excluded.below("_data"))].into(),
+                refusals: Vec::new(),
+            })
+        });
+
+        let prepared = preparing.await.map_err(|error| error.to_string())?;
+        prepared.map_err(|error| format!("mounting the share for its backup: {error}"))
     }
 
     fn add(&mut self, volumes: &Volumes, scope: &BackupScope, name: String, folder: &Path) {

@@ -10,6 +10,8 @@ pub(crate) const BEFORE: &str = "bramble.backup.pre";
 const AFTER: &str = "bramble.backup.post";
 /// The timeout for one container's command.
 const TIMEOUT: Duration = Duration::from_secs(30 * 60);
+/// The same while a share of the container is away: the command may wait for that server, and other apps' backups for the command.
+const TIMEOUT_WITHOUT_SHARE: Duration = Duration::from_secs(60);
 
 /// The hooks of one moment. They run in a task of their own, so that a backup can free the board's slot during a long dump: a restore
 /// may be waiting with its app stopped. The post hooks follow the pre hooks even if this value is dropped.
@@ -61,7 +63,13 @@ async fn run(users: &Users, label: &str, volumes: &[String]) -> Vec<String> {
         let Some(line) = container_labels(&container.task).remove(label) else {
             continue;
         };
-        if let Err(error) = users.containers.run_line(container, &line, TIMEOUT).await {
+        let is_at_risk = super::lacks_share(&users.volumes, container);
+        let timeout = if is_at_risk {
+            TIMEOUT_WITHOUT_SHARE
+        } else {
+            TIMEOUT
+        };
+        if let Err(error) = users.containers.run_line(container, &line, timeout).await {
             failures.push(format!("container {}: {label}: {error}", container.task.name()));
         }
     }

@@ -39,7 +39,7 @@ pub(crate) struct Users {
 #[derive(Default)]
 pub(crate) struct Writers {
     pub to_pause: Vec<LocalContainer>,
-    /// The volumes with a writer that keeps running, because its label says so.
+    /// The volumes with a writer that keeps running, because its label says so, or because it waits for a share.
     pub live_volumes: BTreeSet<String>,
 }
 
@@ -156,13 +156,19 @@ fn writers_among(living: Vec<LocalContainer>, volumes: &Volumes, names: &[String
         }
 
         let labels = container_labels(&container.task);
-        if labels.get(PAUSE).is_some_and(|value| value == "false") {
+        if labels.get(PAUSE).is_some_and(|value| value == "false") || lacks_share(volumes, &container) {
             writers.live_volumes.extend(written);
         } else {
             writers.to_pause.push(container);
         }
     }
     writers
+}
+
+/// True if the server of one of its shares is away. The kernel can't freeze a process that waits for that server.
+fn lacks_share(volumes: &Volumes, container: &LocalContainer) -> bool {
+    let mut mounts = container.mounts.iter();
+    mounts.any(|mount| volumes.share_fault(&mount.name).is_some())
 }
 
 /// True if a mount has a volume, or any part of a folder of the board. Blocks.

@@ -118,13 +118,16 @@ impl Reading {
 pub struct BackupScope {
     /// The included folders by their paths, and the included volumes with `device` by their names.
     pub folders: BTreeSet<String>,
+    /// The included share that the step saves. Such a step saves nothing else.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub share: Option<String>,
     /// The excluded paths of volumes and folders.
     pub excluded: BTreeMap<String, model::Exclusions>,
 }
 
 impl BackupScope {
     fn is_empty(&self) -> bool {
-        self.folders.is_empty() && self.excluded.is_empty()
+        self.folders.is_empty() && self.share.is_none() && self.excluded.is_empty()
     }
 }
 

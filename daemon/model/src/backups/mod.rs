@@ -5,4 +5,5 @@ pub mod backup_key;
 pub(crate) mod backup_place;
 pub(crate) mod keep;
 pub(crate) mod rotten;
+pub(crate) mod share_location;
 pub(crate) mod snapshot;

@@ -1,4 +1,4 @@
-//! A repository's files in a folder of this machine: usually a USB disk that is mounted there.
+//! A repository's files in a folder of this machine: usually a USB disk or a share that is mounted there.
 //!
 //! Every file is written under a temporary name and renamed, so an unplugged disk has only complete files. A folder without its
 //! `config` file rejects writes: the disk is not mounted, and the folder is on the board's own card.
@@ -16,6 +16,18 @@ use tokio::runtime::Handle;
 
 /// Folders of the board's system and of its data.
 const SYSTEM: [&str; 2] = ["/", "/var/lib/bramble"];
+/// What file systems and NAS put into an empty folder.
+const NOT_OF_USERS: [&str; 9] = [
+    ".",
+    "..",
+    "lost+found",
+    "#recycle",
+    "#snapshot",
+    "@eaDir",
+    "@Recycle",
+    "@Recently-Snapshot",
+    ".snapshot",
+];
 /// The bytes that backups leave free, as removing old backups needs space too.
 pub(crate) const RESERVE: u64 = 32 << 20;
 
@@ -38,7 +50,7 @@ pub(crate) fn layout(kind: Kind, id: &Id) -> String {
 /// Refuses a folder for a new repository if it has something else. `names`: what is in it.
 pub(crate) fn check_unused(folder: &Path, mut names: impl Iterator<Item = String>) -> Result<()> {
     let other = names.find(|name| {
-        let is_known = Kind::named(name).is_some() || [".", "..", "lost+found"].contains(&name.as_str());
+        let is_known = Kind::named(name).is_some() || NOT_OF_USERS.contains(&name.as_str());
         !is_known
     });
     let Some(other) = other else {
@@ -273,9 +285,13 @@ impl NewFile {
             fs::rename(unfinished, &self.place)?;
         }
         self.unfinished = None;
-        match self.place.parent() {
-            Some(folder) => File::open(folder)?.sync_all(),
-            None => Ok(()),
+        let synced = self.place.parent().map(|folder| File::open(folder)?.sync_all());
+        match synced {
+            // Some servers' file systems can't sync a folder. They have the rename once they have answered it.
+            Some(Err(error)) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => {
+                Ok(())
+            }
+            synced => synced.unwrap_or(Ok(())),
         }
     }
 }

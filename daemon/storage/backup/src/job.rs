@@ -256,6 +256,7 @@ fn create_or_open(job: &Job) -> Result<Value, Error> {
         there => (there?, false),
     };
     let is_risky = match &job.place.way {
+        Way::Folder(_) if model::ShareLocation::parse(&job.place.name).is_some() => false,
         Way::Folder(folder) => is_new && Folder::new(folder).is_on_system_disk(),
         Way::Rest(..) | Way::S3(_) | Way::Sftp(_) => false,
     };

@@ -18,6 +18,13 @@ pub enum Location {
         /// The folder there.
         folder: PathBuf,
     },
+    /// `share:nas/backups`, which every board mounts.
+    Share {
+        /// The share's name.
+        share: String,
+        /// The folder below the share's top.
+        folder: PathBuf,
+    },
     /// `rest:https://nas.local:8000/home/`, `s3:https://nas.local/bucket` or `sftp:me@nas.local:/home`: the way there from every board.
     Server(Way),
 }
@@ -50,6 +57,15 @@ impl Location {
             let read = SftpAddress::parse(address).map(|address| Self::Server(Way::Sftp(address)));
             return read.ok_or_else(|| expected("sftp:USER@HOST:/FOLDER, or sftp://USER@HOST:PORT//FOLDER"));
         }
+        if text.starts_with("share:") && !text.starts_with("share:/") {
+            let location = model::ShareLocation::parse(text);
+            let location =
+                location.ok_or_else(|| expected("share:NAME or share:NAME/FOLDER: see bramble share ls"))?;
+            return Ok(Self::Share {
+                share: location.share.to_owned(),
+                folder: location.folder.into(),
+            });
+        }
         let (board, folder) = match text.split_once(":/") {
             Some((board, folder)) if !board.contains('/') => (Some(board), format!("/{folder}")),
             _ => (None, text.to_owned()),
@@ -61,7 +77,7 @@ impl Location {
         let is_other = board.is_some_and(|board| ["", "http", "https", "b2", "rclone"].contains(&board));
         if is_other || !folder.is_absolute() || !parts_fit || folder.parent().is_none() {
             return Err(expected(
-                "a folder such as /mnt/usb/backups, a folder on another board such as home-2:/mnt/usb/backups, or a server: \
+                "a folder such as /mnt/usb/backups, a folder on another board such as home-2:/mnt/usb/backups, share:NAME/FOLDER, or a server: \
                  sftp:USER@HOST:/FOLDER, s3:https://HOST/BUCKET/FOLDER, or rest:http://HOST:PORT/ for restic's REST protocol. \
                  rclone serve restic provides that protocol for many other kinds of storage",
             ));

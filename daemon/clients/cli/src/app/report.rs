@@ -7,7 +7,7 @@ use apps::{
     Version, Waiting,
 };
 use management::catalog::Listing;
-use management::{AppStatus, AppVolume, Entrance};
+use management::{AppStatus, AppVolume, Entrance, ShareStatus};
 use model::{AppFailure, Timestamp, first_names};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -101,7 +101,12 @@ pub(super) fn all(apps: &[App]) -> Vec<String> {
     )
 }
 
-pub(super) fn one(app: &App, version: Option<&Version>, waiting: &[Waiting]) -> Vec<String> {
+pub(super) fn one(
+    app: &App,
+    version: Option<&Version>,
+    waiting: &[Waiting],
+    shares: &[ShareStatus],
+) -> Vec<String> {
     let rows = app.members.iter().map(|member| {
         let reason = waiting
             .iter()
@@ -117,6 +122,10 @@ pub(super) fn one(app: &App, version: Option<&Version>, waiting: &[Waiting]) -> 
     let mut lines = table(["SERVICE", "RUNNING", "IMAGE", ""], rows.collect());
     lines.extend(update(app));
     lines.extend(app.status.iter().flat_map(entrances));
+    if !shares.is_empty() {
+        lines.push(String::new());
+        lines.extend(crate::share::lines(shares));
+    }
     lines.extend(
         app.status
             .iter()
@@ -221,18 +230,22 @@ fn data(status: &AppStatus) -> Vec<String> {
             .last_backup
             .as_ref()
             .map(|backup| ago(backup.time, Timestamp::now()));
+        let is_share = status.saved_shares.contains(volume);
+        let boards = if is_share {
+            "(a share)".to_owned()
+        } else {
+            volume.boards.join(", ")
+        };
         [
             title.text,
-            volume.boards.join(", ") + lost,
+            boards + lost,
             saved.unwrap_or_else(|| "never".to_owned()),
         ]
     };
     let mut lines = vec![String::new()];
-    if status.titled_volumes().next().is_some() {
-        lines.extend(table(
-            ["DATA", "BOARDS", "LAST BACKUP"],
-            status.titled_volumes().map(row).collect(),
-        ));
+    let rows = Vec::from_iter(status.titled_volumes().chain(status.titled_shares()).map(row));
+    if !rows.is_empty() {
+        lines.extend(table(["DATA", "BOARDS", "LAST BACKUP"], rows));
         lines.push(String::new());
     }
     let gaps = status.backup_gaps(&|time| ago(time, Timestamp::now()));
@@ -365,13 +378,24 @@ pub(super) fn ready(app: &Ready) -> Vec<String> {
             .map(|reason| format!("This cluster can't run the app: {reason}.")),
     );
     lines.extend(app.awake_notice());
-    lines.extend(app.needs.iter().map(|other| format!("Install {other} first.")));
+    let has_library = app.fields.iter().any(ready::Field::is_library);
+    let other_way = if has_library {
+        ", or name a share as LIBRARY"
+    } else {
+        ""
+    };
+    lines.extend(
+        app.needs
+            .iter()
+            .map(|other| format!("Install {other} first{other_way}.")),
+    );
     let rows = app
         .fields
         .iter()
         .filter(|field| field.kind != ready::Kind::Generated)
         .map(|field| {
             let otherwise = match field.kind {
+                _ if field.is_library() => "(its own volume)",
                 ready::Kind::Board => "(any with room)",
                 ready::Kind::Port | ready::Kind::Setting => "(none)",
                 ready::Kind::Stick => "(none; see ls /dev/serial/by-id)",

@@ -51,6 +51,7 @@ const INIT: &str = "\
 Examples:
   bramble backup init /mnt/usb/backups            a folder on a disk that is mounted on this board
   bramble backup init home-2:/mnt/usb/backups     the same on another board
+  bramble backup init share:nas/backups           a folder on a NAS (see bramble share add)
   bramble backup init sftp:me@nas:/home/backups   a folder on a server that you can log in to with SSH
   bramble backup init s3:https://s3.eu-central-1.amazonaws.com/BUCKET/home
                                                   a folder in an existing bucket of an S3 server

@@ -206,6 +206,12 @@ fn zone(form: &Fields) -> Result<&str, Error> {
 
 /// The repository's location as restic writes it, and the server's credentials.
 fn repository(form: &Fields) -> Result<(String, Value), Refusal> {
+    if form.text("kind") == "share" {
+        let share = form.required("share")?;
+        let folder = form.text("place").trim_matches('/');
+        return Ok((model::ShareLocation { share, folder }.to_string(), Value::Null));
+    }
+
     let (kind, place) = (form.text("kind"), form.required("place")?);
     let remote = || {
         format!(
@@ -432,6 +438,7 @@ mod tests {
     #[test]
     fn a_place_is_taken_with_or_without_its_prefix() {
         for (form, expected) in [
+            ("kind=share&share=nas&place=/pi/", "share:nas/pi"),
             ("kind=sftp&place=me@nas:/b", "sftp:me@nas:/b"),
             ("kind=rest&place=rest:http://nas/", "rest:http://nas/"),
             ("kind=folder&board=home-2&place=/mnt/b", "home-2:/mnt/b"),

@@ -97,9 +97,9 @@ fn field(spec: &ServiceSpec, setting: Setting) -> Markup {
             .example("TZ=Europe/London")
             .hint("The program restarts if they change.")
             .render(),
-        Setting::Include => text("Folders of the board to include")
+        Setting::Include => text("Shares and folders of the board to include")
             .example("/photos, /scans")
-            .hint("Their paths in the app. A restore of the app replaces their files too.")
+            .hint("Their paths in the app. A restore of the app replaces a folder's files too, but never a share's.")
             .render(),
         Setting::Exclude => text("Paths to leave out")
             .example("/data/cache/*")

@@ -80,6 +80,12 @@ pub(super) fn choices(view: &View<'_>, which: BackupPlace) -> Markup {
         .map(|node| node.description.hostname.as_str())
         .map(|name| (name, name))
         .collect();
+    let shares = super::shares::all(view).unwrap_or_default();
+    let shares = Vec::from_iter(
+        shares
+            .iter()
+            .map(|share| (share.name.as_str(), share.name.as_str())),
+    );
     let place = |label, example| input(label, "place").example(example).required();
     let all = html! {
         @if let Err(note) = &listed {
@@ -88,6 +94,14 @@ pub(super) fn choices(view: &View<'_>, which: BackupPlace) -> Markup {
             (fold("no-disk", "On a disk of a board", html! { p { "Plug a disk into a board, and take it into use in " a href="#/storage" { "Storage" } "." } }))
         } @else {
             (form("disk", "On a disk of a board", select("Disk", "place", &disks, "")))
+        }
+        @if shares.is_empty() {
+            (fold("no-share", "On a share of a NAS", html! { p { "First add the share in " a href="#/storage" { "Storage" } "." } }))
+        } @else {
+            (form("share", "On a share of a NAS", html! {
+                (select("Share", "share", &shares, ""))
+                (input("Folder", "place").value("backups").hint("An empty or new folder of the share, or the one with your backups"))
+            }))
         }
         (form("sftp", "On a NAS or server, by SSH", html! { (place("User, server and folder", "me@nas:/home/backups")) }))
         (form("s3", "In an S3 bucket", html! {

@@ -28,7 +28,11 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
         section.card #whole-app {
             @if is_whole { p { (view.say(&status.survival())) } }
             @if let Some(notice) = status.sleep_notice() { p #sleep { (view.say(&notice)) } }
-            @if status.titled_volumes().next().is_some() { dl.facts { @for (title, volume) in status.titled_volumes() { (fact(&view.say(&title), &place(view, volume))) } } }
+            @let data = Vec::from_iter(status.titled_volumes().chain(status.titled_shares()));
+            @if !data.is_empty() { dl.facts { @for (title, volume) in data { (fact(&view.say(&title), &place(view, volume))) } } }
+            @for share in super::shares::all(view).iter().flatten().filter(|share| share.users.iter().any(|user| user == app.name)) {
+                p { "It uses the share " a href=(link(&["storage", &share.name])) { (share.name) } ", at " (share.address) "." }
+            }
             @for gap in status.backup_gaps(&|time| format!("on {}", view.time(time))) { p { (view.say(&gap)) } }
             @if status.titled_volumes().any(|(_, volume)| volume.last_backup.is_some()) { (proof(view, &status)) }
             @for warning in status.backup_warnings(view.now) { p.note { (view.say(&warning)) } }

@@ -2,7 +2,8 @@
 
 use super::Settings;
 use client::ApiClient;
-use model::Node;
+use management::{ShareStatus, api};
+use model::{Node, ShareLocation};
 use serde::{Deserialize, Serialize};
 
 /// The sheet.
@@ -40,6 +41,16 @@ pub async fn read(api_client: &ApiClient) -> anyhow::Result<Sheet> {
             )
         }));
     }
+    let shares = shares_of(api_client, &places).await?;
+    facts.extend(shares.iter().map(|share| {
+        let login = share.user.as_ref().filter(|_| share.has_password);
+        let login = login.map(|user| format!(", user {user}. Write down its password:"));
+        (
+            format!("Share {}", share.name),
+            share.address.clone() + &login.unwrap_or_default(),
+        )
+    }));
+
     let mut steps = vec![
         "Write new cards with Bramble's image. Use the boards' old names if you can, and one cluster name and join key for all.".to_owned(),
         "Plug in the disk with the backups, and any data disk that is left. Switch on all boards, old ones too.".to_owned(),
@@ -48,6 +59,13 @@ pub async fn read(api_client: &ApiClient) -> anyhow::Result<Sheet> {
             first.public_location()
         ),
     ];
+    for share in shares.iter().rev() {
+        let step = format!(
+            "Add the share {} again, on the page in Storage or with bramble share add.",
+            share.name
+        );
+        steps.insert(2, step);
+    }
     steps.extend(places.get(1).map(|second| {
         format!(
             "If that place is lost too, use the second place in the same way: bramble restore --cluster {}",
@@ -59,4 +77,19 @@ pub async fn read(api_client: &ApiClient) -> anyhow::Result<Sheet> {
         key: first.key.clone(),
         steps,
     })
+}
+
+/// The shares that have the places.
+async fn shares_of(api_client: &ApiClient, places: &[Settings]) -> anyhow::Result<Vec<ShareStatus>> {
+    let locations = places
+        .iter()
+        .filter_map(|place| ShareLocation::parse(&place.repository));
+    let names = Vec::from_iter(locations.map(|location| location.share));
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let mut shares = api_client.call(api::shares()).await?;
+    shares.retain(|share| names.contains(&share.name.as_str()));
+    Ok(shares)
 }

@@ -30,7 +30,10 @@ fn last_backups(view: &View, place: BackupPlace) -> Vec<(String, Timestamp)> {
     let local = view
         .local_volumes()
         .filter(|one| !one.is_saved_on_request() || included.contains(&one.name))
-        .filter(|one| one.primary().is_some_and(|copy| copy.has_data()))
+        .filter(|one| match view.share(&one.name) {
+            Some(_) => included.contains(&one.name),
+            None => one.primary().is_some_and(|copy| copy.has_data()),
+        })
         .map(|one| (&one.name, [&one.last_backup, &one.second_backup]));
     let replicated = view
         .volumes()

@@ -12,7 +12,7 @@ fn choice(member: &Service) -> BackupChoice {
     BackupChoice::checked(&member.spec.task_template)
 }
 
-/// The folders, and the volumes with `device`, that backups save.
+/// The folders, the shares and the volumes with `device` that backups save.
 pub(super) fn included(view: &View) -> BTreeSet<String> {
     view.services()
         .flat_map(|member| choice(member).included)
@@ -31,7 +31,7 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
         let containers = member.spec.task_template.container_spec.iter();
         let mounts = containers.flat_map(|container| container.mounts.iter().flatten());
         for (name, contents) in mounts.filter_map(|mount| written_outside(view, mount)) {
-            let is_saved = contents == Contents::Device
+            let is_saved = (contents == Contents::Device || view.share(&name).is_some())
                 && included.iter().any(|outer| model::data_contains(outer, &name));
             if !is_saved && !choice(member).excludes_all_of(&name) {
                 by_app.entry(member.app()).or_default().insert(name);
@@ -42,7 +42,7 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
         let volumes = Notice::volumes(&Vec::from_iter(names));
         let text = notice!["it writes to ", volumes, ", which backups don't save"];
         Condition::new(ConditionKind::DataNotSaved, text).about(Subject::new(SubjectKind::App, app, "")).advise(format!(
-            "to save a folder of a board, add its path in the container to the label {INCLUDE_LABEL}; to do without a backup, add it to {EXCLUDE_LABEL}"
+            "to save a share or a folder of a board, add its path in the container to the label {INCLUDE_LABEL}; to do without a backup, add it to {EXCLUDE_LABEL}"
         ))
     };
     by_app.into_iter().map(hint).collect()

@@ -46,9 +46,12 @@ pub(super) fn phrases(draft: &Draft<'_>, app: &App, members: &[Arc<Service>], da
 /// of the app leaves them alone.
 pub(crate) fn unsaved(draft: &Draft<'_>, members: &[Arc<Service>], data: &AppData) -> Vec<Notice> {
     let mut all = BTreeSet::from_iter(excluded(draft, members, data));
+    let shares = scope::shares_of(draft, members);
     for member in members {
         let sample = new_task::sample(draft, member);
-        let written = anonymous::mounts(member).filter(|mount| mount.read_only != Some(true));
+        let written = anonymous::mounts(member).filter(|mount| {
+            mount.read_only != Some(true) && mount.source.as_ref().is_none_or(|name| !shares.contains(name))
+        });
         let outside = written.filter_map(|mount| of_mount(draft, (member.as_ref(), &sample), mount, data));
         all.extend(outside.filter(|one| one.is_needed).map(|one| one.phrase));
     }
@@ -131,6 +134,10 @@ fn of_mount(
     if is_in_memory || is_replicated || draft.volume_named(title).is_some() {
         return None;
     }
+    if draft.share(title).is_some() {
+        return Some(LeftOut::needed(Notice::volume(title).with_noun("the share")));
+    }
+
     let own = data.local.iter().find(|local| local.name == title);
     // An existing volume keeps its options, whatever a mount asks for.
     let copy = own

@@ -5,18 +5,42 @@ use crate::new_task;
 use model::{Exclusions, Service};
 use spec::BackupChoice;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The choice of one service or container.
 pub(crate) fn choice(member: &Service) -> BackupChoice {
     BackupChoice::checked(&member.spec.task_template)
 }
 
-/// The folders, and the volumes with `device`, that backups save.
+/// The folders, the shares and the volumes with `device` that backups save.
 pub(crate) fn included(draft: &Draft<'_>) -> BTreeSet<String> {
     draft
         .services()
         .iter()
         .flat_map(|member| choice(member).included)
+        .collect()
+}
+
+/// The shares that backups save.
+pub(crate) fn shares(draft: &Draft<'_>) -> BTreeSet<String> {
+    let mut names = included(draft);
+    names.retain(|name| draft.share(name).is_some());
+    names
+}
+
+/// Those of them that these services or containers mount.
+pub(crate) fn shares_of(draft: &Draft<'_>, members: &[Arc<Service>]) -> BTreeSet<String> {
+    let mounted = members
+        .iter()
+        .flat_map(|member| member.spec.task_template.volumes());
+    let mut own = mounted.filter(|name| draft.share(name).is_some()).peekable();
+    if own.peek().is_none() {
+        return BTreeSet::new();
+    }
+
+    let included = included(draft);
+    own.filter(|name| included.contains(*name))
+        .map(str::to_owned)
         .collect()
 }
 

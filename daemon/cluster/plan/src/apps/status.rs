@@ -76,7 +76,7 @@ fn with_backup_warnings(
     held: &[(BackupPlace, HeldSnapshot)],
 ) -> AppStatus {
     let (mut old_backups, mut shrunk_volumes) = (Vec::new(), Vec::new());
-    for (title, volume) in status.titled_volumes() {
+    for (title, volume) in status.titled_volumes().chain(status.titled_shares()) {
         if volume
             .last_backup
             .as_ref()
@@ -142,6 +142,7 @@ pub(crate) fn status(
         services: services.iter().map(|service| service.id.clone()).collect(),
         running_tasks: tasks
             .filter(|task| task.status.state == TaskState::Running && !draft.is_stopped(task))
+            .filter(|task| !draft.reports.is_stopped_for_power(task))
             .count(),
         containers,
         container_services,
@@ -150,6 +151,7 @@ pub(crate) fn status(
         old_backups: Vec::new(),
         shrunk_volumes: Vec::new(),
         volumes: volumes(draft, &data),
+        saved_shares: saved_shares(draft, members),
         shared_volumes: data
             .saved_volumes()
             .into_iter()
@@ -196,6 +198,22 @@ fn volumes(draft: &Draft<'_>, data: &AppData) -> Vec<AppVolume> {
     let mut all: Vec<AppVolume> = local.chain(replicated).collect();
     all.sort_by(|a, b| a.name.cmp(&b.name));
     all
+}
+
+fn saved_shares(draft: &Draft<'_>, members: &[Arc<Service>]) -> Vec<AppVolume> {
+    let listed = |name: String| {
+        let volume = draft.local_volume(&name);
+        AppVolume {
+            last_backup: volume.and_then(|volume| volume.last_backup.clone()),
+            second_backup: volume.and_then(|volume| volume.second_backup.clone()),
+            name,
+            ..AppVolume::default()
+        }
+    };
+    super::scope::shares_of(draft, members)
+        .into_iter()
+        .map(listed)
+        .collect()
 }
 
 fn risks_of_data(draft: &Draft<'_>, data: &AppData) -> Vec<Notice> {

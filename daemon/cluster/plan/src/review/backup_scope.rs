@@ -73,12 +73,18 @@ pub(super) fn consequences(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Cons
         ));
     }
     for name in new.included.difference(&before.included).filter(|_| !is_admin) {
+        let is_share = change.after.share(name).is_some();
+        let replaces = if is_share {
+            ""
+        } else {
+            ", and restores replace its files"
+        };
         found.push((
             name,
             notice![
                 "backups save ",
                 Notice::volume(name),
-                format!(", and restores replace its files ({INCLUDE_LABEL})")
+                format!("{replaces} ({INCLUDE_LABEL})")
             ],
         ));
     }

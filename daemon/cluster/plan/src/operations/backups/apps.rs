@@ -33,11 +33,15 @@ pub(crate) fn all_groups(draft: &Draft<'_>) -> Vec<Vec<SavedApp>> {
 }
 
 /// The volumes that users mean by these names of volumes or apps, with all that belong to them. An app without named volumes keeps its
-/// name, which stands for its anonymous volumes.
+/// name, which stands for its anonymous volumes. Only an app's name brings its included shares.
 pub(super) fn with_their_apps(draft: &Draft<'_>, names: &[String]) -> Vec<String> {
     let (groups, mut all) = (all_groups(draft), BTreeSet::new());
     for name in names {
         let is_volume = draft.local_volume(name).is_some() || draft.volume_named(name).is_some();
+        if !is_volume {
+            all.extend(apps::scope::shares_of(draft, &draft.members_of(name)));
+        }
+
         let is_meant = |app: &SavedApp| {
             if is_volume {
                 app.volumes.contains(name)

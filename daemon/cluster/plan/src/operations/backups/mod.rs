@@ -1,8 +1,8 @@
 //! Backups.
 //!
 //! ```text
-//!  checking → saving: apps on several boards, then board by board → saving the cluster → pruning
-//!  (nightly)                                                        (without names)      (nightly)
+//!  checking → saving: apps on several boards, then board by board, then shares → saving the cluster → pruning
+//!  (nightly)                                                                     (without names)      (nightly)
 //! ```
 //! The check runs first, so that the same backup replaces damaged data. A failed step does not stop the others: the operation fails at
 //! the end, with all errors. There is nothing to undo, as snapshots are atomic.
@@ -19,6 +19,7 @@ pub(super) mod records;
 mod rotten;
 pub(super) mod schedule;
 mod scope;
+mod shares;
 pub(super) mod steps;
 mod tracing;
 mod unsaved;
@@ -164,6 +165,9 @@ pub(super) fn next(
         {
             return Ok(next);
         }
+        if let Some(next) = shares::next(draft, operation, spec) {
+            return Ok(next);
+        }
         unsaved::report(draft, operation, spec);
         scope::note_unsaved(draft, operation, spec);
         if spec.volumes.is_empty() {
@@ -203,6 +207,14 @@ fn add_failure(operation: &mut Operation, failure: String) {
 
 /// Takes the outcome of a step into the operation and the volumes.
 fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step: &Step, outcome: Outcome) {
+    if let Some(name) = shares::saved_by(step) {
+        let status = operation.status.backup.get_or_insert_default();
+        status.attempted.insert(name.clone());
+        if let Err(error) = &outcome {
+            return add_failure(operation, format!("share {name} was not saved: {error}"));
+        }
+    }
+
     let shares = steps::shares(step);
     let output = match outcome {
         Ok(output) => output.backup,

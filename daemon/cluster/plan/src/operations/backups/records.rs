@@ -95,8 +95,9 @@ pub(super) fn of_saved(draft: &Draft<'_>, place: BackupPlace, saved: &SavedVolum
 /// Records a complete backup of the copy that programs use, even if that copy is empty.
 pub(super) fn record(draft: &mut Draft<'_>, place: BackupPlace, saved: &SavedVolume) {
     let home = draft.local_volume(&saved.name).and_then(|volume| volume.home());
-    let is_home =
-        draft.volume_named(&saved.name).is_some() || home.is_some_and(|copy| copy.node == saved.node);
+    let is_home = draft.volume_named(&saved.name).is_some()
+        || draft.share(&saved.name).is_some()
+        || home.is_some_and(|copy| copy.node == saved.node);
     let Some(backup) = of_saved(draft, place, saved).filter(|_| is_home) else {
         return;
     };

@@ -45,6 +45,7 @@ pub(in crate::operations) fn volumes_read_by(draft: &Draft<'_>, step: &Step) -> 
 fn may_have(draft: &Draft<'_>, spec: &Backup, node: &NodeId) -> bool {
     let has = |name: &String| match (draft.volume_named(name), draft.local_volume(name)) {
         (Some(replicated), _) => replicated.writer.as_ref() == Some(node),
+        (None, _) if draft.share(name).is_some() => false,
         (None, Some(local)) => local.copy_on(node).is_some(),
         (None, None) => true,
     };
@@ -188,7 +189,7 @@ fn is_attempted(status: &BackupStatus, app: &SavedApp) -> bool {
     app.volumes.iter().any(|name| status.attempted.contains(name))
 }
 
-fn can_save(draft: &Draft<'_>, node: &Node) -> bool {
+pub(super) fn can_save(draft: &Draft<'_>, node: &Node) -> bool {
     node.status.state != NodeState::Down && is_trusted(draft, node)
 }
 
@@ -201,9 +202,13 @@ fn share(
 ) -> Save {
     let scope = super::scope::on_board(draft, node);
     let twins = draft.local_volumes().filter(|volume| {
+        // A board's own files under a share's name are not that share's.
+        let is_share = draft.share(&volume.name).is_some();
         (is_saved(volume) || scope.folders.contains(&volume.name))
             && volume.copy_on(node).is_some()
-            && volume.primary().is_some_and(|primary| primary.node != *node)
+            && volume
+                .primary()
+                .is_some_and(|primary| is_share || primary.node != *node)
     });
     let reading = Reading {
         read_back: spec.nightly,

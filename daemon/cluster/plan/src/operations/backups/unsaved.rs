@@ -12,7 +12,12 @@ pub(super) fn report(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup
     let is_named = !spec.volumes.is_empty();
     let left_out = report_untrusted(draft, operation, spec);
     let mut unsaved = unattempted(draft, spec, operation.status.backup.get_or_insert_default());
-    unsaved.retain(|name| !left_out.contains(name));
+    // An app whose only data are shares keeps its name in the backup.
+    let has_shares = |name: &str| {
+        draft.local_volume(name).is_none()
+            && !crate::apps::scope::shares_of(draft, &draft.members_of(name)).is_empty()
+    };
+    unsaved.retain(|name| !left_out.contains(name) && !has_shares(name));
     for name in unsaved {
         let (reason, is_failure) = why_unsaved(draft, &name);
         match is_failure || is_named {
@@ -97,6 +102,13 @@ fn why_unsaved(draft: &Draft<'_>, name: &str) -> (String, bool) {
         _ if name.starts_with('/') && !is_included => (
             format!(
                 "no app includes the folder {name}: see the label {}",
+                spec::INCLUDE_LABEL
+            ),
+            false,
+        ),
+        _ if draft.share(name).is_some() => (
+            format!(
+                "no app includes the share {name}: see the label {}",
                 spec::INCLUDE_LABEL
             ),
             false,

@@ -23,6 +23,12 @@ fn check_names(draft: &Draft<'_>, source: &str, target: &str) -> Result<(), Stri
             "the folder {target} can only get its own backup: restore {source} as a volume"
         ));
     }
+    if draft.share(target).is_some() {
+        return Err(format!(
+            "{target} is a share, whose files no restore replaces: put files back with bramble files put-back, or restore \
+             the backup as a volume of another name (--as NAME)"
+        ));
+    }
     let is_optional = draft
         .local_volume(target)
         .is_some_and(|volume| volume.is_saved_on_request());

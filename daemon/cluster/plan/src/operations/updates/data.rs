@@ -227,6 +227,16 @@ fn data(draft: &Draft<'_>, task: &Task, mount: &Mount) -> Option<Data> {
     if draft.volume_named(source).is_some() {
         return Some(Data::Volume(source.to_owned()));
     }
+    if draft.share(source).is_some() {
+        // An update must not wait for a server, so even an included share is left to the regular backups.
+        let is_included = scope::included(draft).contains(source);
+        let remark = if is_included {
+            " (as part of an update)"
+        } else {
+            ""
+        };
+        return Some(Data::Unsaved(format!("the share {source}{remark}")));
+    }
     let is_external = |name: &String| {
         let mut copies = draft.local_volume(name).into_iter().flat_map(|one| &one.copies);
         copies.any(|copy| matches!(copy.contents, Contents::Device | Contents::Remote))

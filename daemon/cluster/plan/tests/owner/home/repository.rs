@@ -60,6 +60,9 @@ impl Home {
         };
         let mut output = StepOutput::default();
         match step {
+            BackupStep::Save(share) if share.scope.share.is_some() => {
+                self.save_nas(node.as_ref().unwrap(), share)
+            }
             BackupStep::Save(share) => {
                 output.backup.volumes = self.save_shares(&[(node.clone().unwrap(), share.clone())]);
                 StepEvent::Done(output)
@@ -85,6 +88,40 @@ impl Home {
             BackupStep::Stage(staging) => self.stage(&operation.id, staging),
             _ => StepEvent::Done(output),
         }
+    }
+
+    /// Saves an included share, unless it is the unreadable volume.
+    fn save_nas(&mut self, node: &NodeId, save: &Save) -> StepEvent {
+        let name = save.scope.share.clone().unwrap();
+        if self.unreadable == Some(&name) {
+            return StepEvent::Failed("nas does not answer".to_owned());
+        }
+
+        // No restore may choose it: its ID is that of no snapshot with records.
+        let id = format!("{:f>64}", self.listing.len());
+        self.listing.push(model::Snapshot {
+            id: id.clone(),
+            path: model::snapshot_path(&name),
+            host: self
+                .simulated
+                .view
+                .node(node)
+                .unwrap()
+                .description
+                .hostname
+                .clone(),
+            tags: vec![SnapshotTag::Moment.with(&id)],
+            ..Default::default()
+        });
+
+        let mut output = StepOutput::default();
+        output.backup.volumes.push(SavedVolume {
+            name,
+            node: node.clone(),
+            snapshot: Some(id),
+            ..SavedVolume::default()
+        });
+        StepEvent::Done(output)
     }
 
     fn is_unreadable(&self, operation: &Operation, restore: &Restore) -> bool {
