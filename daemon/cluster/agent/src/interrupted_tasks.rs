@@ -29,6 +29,12 @@ impl InterruptedTasks {
         }
     }
 
+    /// Notes one task.
+    pub async fn add(&self, task: &Task) {
+        let (notes, task) = (self.clone(), task.clone());
+        let _ = tokio::task::spawn_blocking(move || notes.note(&[task])).await;
+    }
+
     pub fn has(&self, task: &TaskId) -> bool {
         self.file(task).exists()
     }

@@ -23,6 +23,7 @@ mod retries;
 mod session;
 mod session_state;
 mod storage;
+mod suspension;
 mod task;
 mod worker;
 mod worker_state;

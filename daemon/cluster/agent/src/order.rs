@@ -4,8 +4,9 @@
 //! comes must not keep an app down, and a program that hangs must not keep the board on.
 
 use crate::worker_state::WorkerState;
-use exec::Error;
+use exec::{Controller, Error};
 use model::network_map::NetworkMap;
+use model::ups::Dependants;
 use model::{Task, TaskId, TaskState};
 use parking_lot::Mutex;
 use spec::Ordered;
@@ -23,6 +24,11 @@ const LEADERLESS_LIMIT: Duration = Duration::from_secs(60);
 const DEFAULT_GRACE: Duration = Duration::from_secs(10);
 /// The time beyond its grace period that containerd gets to stop a task, and then to kill it.
 const KILL_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The longest wait for dependants on a low battery, which has to last for the databases' own stops.
+const BATTERY_PATIENCE: Duration = Duration::from_secs(30);
+/// The longest grace period on a low battery.
+const BATTERY_GRACE: Duration = Duration::from_secs(10 * 60);
 
 /// The tasks that are being recreated after a boot.
 #[derive(Default)]
@@ -155,37 +161,101 @@ fn serves(map: &NetworkMap, service: &str) -> Option<bool> {
 
 /// Stops tasks, each after its dependants and with its own grace period. Whatever still runs after `limit` is killed.
 pub(crate) async fn stop_all(worker: &WorkerState, tasks: &[Task], limit: Duration) {
-    let order = spec::dependency_order(&tasks.iter().map(Ordered::of_task).collect::<Vec<_>>());
-    let running = watch::Sender::new((0..tasks.len()).collect::<BTreeSet<usize>>());
-    let end = Instant::now() + limit;
-
+    let (stops, end) = (Stops::new(tasks), Instant::now() + limit);
     let stop = async |at: usize| {
         let task = &tasks[at];
-        let needs = |other: &usize| {
-            order[*other]
-                .iter()
-                .any(|needed| tasks[*needed].service_id == task.service_id)
-        };
+
         // A dependant that takes very long leaves this task its own grace period.
         let patience = grace(task).saturating_add(KILL_TIMEOUT).min(limit);
-        let mut others = running.subscribe();
-        let dependants = async { drop(others.wait_for(|running| !running.iter().any(needs)).await) };
-        let _ = timeout_at(end - patience, dependants).await;
+        let _ = timeout_at(end - patience, stops.await_dependants(at)).await;
 
         let controller = worker.engine.executor.controller(task);
-        let ended = match timeout(patience, controller.shutdown()).await {
-            Ok(ended) => ended,
-            // containerd may hang, and must not block the shutdown.
-            Err(_) => timeout(KILL_TIMEOUT, controller.terminate())
-                .await
-                .unwrap_or_else(|_| Err(Error::Temporary("killing the task timed out".to_owned()))),
-        };
-        if let Err(error) = ended {
-            tracing::warn!(task = %task.id, %error, "stopping a task failed");
-        }
-        running.send_modify(|running| running.retain(|other| *other != at));
+        end_task(task, &*controller, controller.shutdown(), patience).await;
+        stops.note_stopped(at);
     };
     futures::future::join_all((0..tasks.len()).map(stop)).await;
+}
+
+/// Stops tasks for a low battery. The session goes on meanwhile, so a task also waits for its `dependants` on other boards.
+pub(crate) async fn suspend_all(worker: &WorkerState, tasks: &[Task], dependants: &Dependants) {
+    let stops = Stops::new(tasks);
+    let stop = async |at: usize| {
+        let task = &tasks[at];
+        let others = async {
+            stops.await_dependants(at).await;
+            let names = dependants.get(&task.service_id).map(Vec::as_slice);
+            await_distant(worker, names.unwrap_or_default()).await;
+        };
+        let _ = timeout(BATTERY_PATIENCE, others).await;
+
+        let controller = worker.engine.executor.controller(task);
+        let patience = grace(task).min(BATTERY_GRACE) + KILL_TIMEOUT;
+        end_task(task, &*controller, controller.suspend(), patience).await;
+        stops.note_stopped(at);
+        worker.note_without_process(&task.id);
+    };
+    futures::future::join_all((0..tasks.len()).map(stop)).await;
+}
+
+/// Waits until none of these services accepts connections. Their boards report a task without a process once it has stopped.
+async fn await_distant(worker: &WorkerState, services: &[String]) {
+    let mut maps = worker.networks.target();
+    loop {
+        let map = maps.borrow_and_update().received().cloned();
+        let any_serves = map.is_some_and(|map| services.iter().any(|name| serves(&map, name) == Some(true)));
+        if !any_serves || maps.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// The progress of a board's stop. Tasks are known by their indexes.
+struct Stops<'a> {
+    tasks: &'a [Task],
+    /// The dependencies of each task.
+    order: Vec<BTreeSet<usize>>,
+    running: watch::Sender<BTreeSet<usize>>,
+}
+
+impl<'a> Stops<'a> {
+    fn new(tasks: &'a [Task]) -> Self {
+        Self {
+            tasks,
+            order: spec::dependency_order(&tasks.iter().map(Ordered::of_task).collect::<Vec<_>>()),
+            running: watch::Sender::new((0..tasks.len()).collect()),
+        }
+    }
+
+    async fn await_dependants(&self, at: usize) {
+        let is_own = |needed: &usize| self.tasks[*needed].service_id == self.tasks[at].service_id;
+        let needs = |other: &usize| self.order[*other].iter().any(is_own);
+        let mut running = self.running.subscribe();
+        drop(running.wait_for(|running| !running.iter().any(needs)).await);
+    }
+
+    fn note_stopped(&self, at: usize) {
+        self.running
+            .send_modify(|running| running.retain(|other| *other != at));
+    }
+}
+
+/// Kills a task whose `stop` has not ended after `patience`.
+async fn end_task(
+    task: &Task,
+    controller: &dyn Controller,
+    stop: impl Future<Output = Result<(), Error>>,
+    patience: Duration,
+) {
+    let ended = match timeout(patience, stop).await {
+        Ok(ended) => ended,
+        // containerd may hang, and must not block the shutdown.
+        Err(_) => timeout(KILL_TIMEOUT, controller.terminate())
+            .await
+            .unwrap_or_else(|_| Err(Error::Temporary("killing the task timed out".to_owned()))),
+    };
+    if let Err(error) = ended {
+        tracing::warn!(task = %task.id, %error, "stopping a task failed");
+    }
 }
 
 fn grace(task: &Task) -> Duration {

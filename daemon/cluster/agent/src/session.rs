@@ -303,6 +303,19 @@ impl Session<'_> {
                     .send_modify(|state| state.board_settings = Some(order)),
                 Err(error) => tracing::warn!(%error, "ignored the leader's settings for this board"),
             },
+            from_leader::Message::UpsOrder(message) => {
+                let order = serde_json::from_slice(&message.order).ok().map(Arc::new);
+                self.session_state.send_modify(|state| state.ups_order = order);
+            }
+            from_leader::Message::Shares(all) => match serde_json::from_slice(&all.shares) {
+                Ok(shares) => self.worker.state.engine.executor.set_shares(shares),
+                // Without them, a task would get an empty folder in place of its share.
+                Err(error) => {
+                    return Err(Status::internal(format!(
+                        "reading the leader's shares failed: {error}"
+                    )));
+                }
+            },
             from_leader::Message::AlertFallback(fallback) => {
                 let settings = serde_json::from_slice(&fallback.settings).ok();
                 self.session_state

@@ -22,6 +22,8 @@ pub struct SessionState {
     pub board_settings: Option<model::board_settings::LiveOrder>,
     /// The settings for alerts without a leader, if this node is to have them; none until a leader has said so.
     pub alert_fallback: Option<Option<model::alert::AlertFallback>>,
+    /// The login to the UPS's server, and the order of stops; none unless the cluster has a UPS and trusts this node.
+    pub ups_order: Option<std::sync::Arc<model::ups::UpsOrder>>,
     /// The managers and their addresses, leader first.
     pub managers: Vec<proto::Manager>,
     /// Names of all replicated volumes; empty without a session.

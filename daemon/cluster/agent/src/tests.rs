@@ -3,6 +3,7 @@
 mod fake;
 mod networks;
 mod session;
+mod suspension;
 mod tasks;
 
 use crate::{Config, Worker};

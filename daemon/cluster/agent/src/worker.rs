@@ -9,6 +9,7 @@ use crate::network_maps::{NetworkMapFile, NetworkMapWriter};
 use crate::network_state::{self, NetworkState};
 use crate::order::{self, Boot};
 use crate::storage::{Storage, StorageError, TaskChange};
+use crate::suspension::Suspension;
 use crate::task;
 use crate::worker_state::{Entry, WorkerState, blocking};
 use exec::Engine;
@@ -58,6 +59,9 @@ impl Worker {
     /// [`StorageError`] if the disk can't be used.
     pub async fn open(config: Config, engine: Engine) -> Result<Self, StorageError> {
         let (dir, boot) = (config.dir.clone(), config.boot.clone());
+        let suspension = blocking(move || Ok(Suspension::open(&dir, &boot))).await?;
+
+        let (dir, boot) = (config.dir.clone(), config.boot.clone());
         let network_map_file = NetworkMapFile::new(&config.run);
         let noted = network_map_file.clone();
         let interrupted = InterruptedTasks::new(&config.run);
@@ -94,6 +98,7 @@ impl Worker {
                         .filter(|(revive, _)| *revive)
                         .map(|(_, task)| task.id.clone()),
                 ),
+                suspension,
                 fault: watch::Sender::default(),
                 writing: Arc::default(),
                 entries: Mutex::default(),

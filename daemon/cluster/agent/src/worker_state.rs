@@ -29,6 +29,7 @@ pub(crate) struct WorkerState {
     /// True if no daemon ran before this one since the board was switched on.
     pub is_first_of_boot: bool,
     pub boot: crate::order::Boot,
+    pub suspension: crate::suspension::Suspension,
     /// The reason why the state on disk is out of date.
     pub fault: watch::Sender<Option<DiskFault>>,
     /// Held during writes to the disk: see [`Self::begin_write`].
@@ -94,6 +95,14 @@ impl WorkerState {
             if has_moved {
                 self.track(entry);
             }
+        }
+        self.touch();
+    }
+
+    /// Reports that a task's process was stopped while its driver pauses. A task without a process gets no connections.
+    pub fn note_without_process(&self, id: &TaskId) {
+        if let Some(entry) = self.entries.lock().get_mut(id) {
+            entry.status.container_status.get_or_insert_default().pid = 0;
         }
         self.touch();
     }

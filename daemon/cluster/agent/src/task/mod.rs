@@ -63,15 +63,18 @@ pub(crate) async fn drive(
         tried: Step::Rest,
         tries: 0,
     };
-    if revive {
-        if was_interrupted(&driver.task) && !driver.was_revived().await {
-            driver.revive().await;
+    let mut needs_revival = revive;
+    loop {
+        if driver.must_pause() {
+            needs_revival |= Box::pin(driver.pause()).await;
         }
-        driver.worker.boot.note_revived(&driver.task.id);
-        driver.worker.touch();
-        driver.worker.interrupted.forget(&driver.task.id).await;
+        if std::mem::take(&mut needs_revival) {
+            Box::pin(driver.come_back()).await;
+        }
+        if !Box::pin(driver.advance()).await {
+            return;
+        }
     }
-    while Box::pin(driver.advance()).await {}
 }
 
 /// A task and the state needed to drive it.
@@ -90,6 +93,45 @@ struct Driver {
 }
 
 impl Driver {
+    /// True while the board is suspended, unless the task has ended or is to end.
+    fn must_pause(&mut self) -> bool {
+        let is_wanted = |newest: Task| newest.desired_state < TaskState::Shutdown;
+        self.worker.suspension.covers(&self.task)
+            && !self.task.status.state.is_final()
+            && self.assignment.newest().is_some_and(is_wanted)
+    }
+
+    /// Waits out a suspension. True if the task has to be recreated; a standalone container starts again by itself.
+    async fn pause(&mut self) -> bool {
+        let needs_revival = was_interrupted(&self.task) && !self.task.is_standalone();
+        if needs_revival {
+            // The daemon may restart between the suspension's end and the revival.
+            self.worker.interrupted.add(&self.task).await;
+        }
+
+        let resumed = async {
+            self.worker.suspension.until(&self.task, false).await;
+            if self.task.is_standalone() && self.task.status.state == TaskState::Running {
+                crate::order::await_dependencies(&self.worker, &self.task).await;
+            }
+        };
+        tokio::select! {
+            () = resumed => {}
+            () = self.assignment.ending() => {}
+        }
+        needs_revival
+    }
+
+    /// Brings the task back after a power cut or a suspension.
+    async fn come_back(&mut self) {
+        if was_interrupted(&self.task) && !self.was_revived().await {
+            self.revive().await;
+        }
+        self.worker.boot.note_revived(&self.task.id);
+        self.worker.touch();
+        self.worker.interrupted.forget(&self.task.id).await;
+    }
+
     /// True if a previous daemon has already restarted the task since the power cut (and may have been waiting for its health), or if
     /// the task has to stop.
     async fn was_revived(&mut self) -> bool {
@@ -110,6 +152,7 @@ impl Driver {
         let revived = tokio::select! {
             revived = make_again(&self.worker, &self.task, &*self.controller) => revived,
             () = self.assignment.interrupted(&self.task) => Ok(()),
+            () = self.worker.suspension.until(&self.task, true) => return,
             () = reports::progress(&self.worker, &self.task, &*self.controller) => Ok(()),
         };
         match revived {
@@ -150,13 +193,22 @@ impl Driver {
         }
         let (worker, task, controller) = (&*self.worker, &self.task, &*self.controller);
         let needs_update = self.needs_update && matches!(step, Step::Start | Step::Wait);
+        let is_suspended = || step != Step::Shutdown && worker.suspension.covers(task);
+        if is_suspended() {
+            return true;
+        }
         let outcome = tokio::select! {
             outcome = exec::step(task, controller, &*worker.now) => outcome,
+            () = worker.suspension.until(task, true), if step != Step::Shutdown => return true,
             () = self.assignment.interrupted(task), if step != Step::Shutdown => return true,
             () = reports::progress(worker, task, controller), if step == Step::Prepare => return true,
             () = reports::processes(worker, task, controller), if step == Step::Wait => return true,
             () = update_beside(controller, task, &mut self.needs_update), if needs_update => return true,
         };
+        // A process that the suspension has stopped has not ended its task.
+        if is_suspended() {
+            return true;
+        }
         match outcome {
             Ok(None) => {}
             Ok(Some(status)) => {

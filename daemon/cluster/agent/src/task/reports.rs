@@ -45,7 +45,11 @@ pub(super) async fn progress(worker: &WorkerState, task: &Task, controller: &dyn
         let mut shown = task.clone();
         // `docker service ps` and the docker command's progress display show this field.
         shown.status.err.clone_from(&now);
-        shown.status.reason = (!controller.lacks_data()).then_some(Reason::Pulling);
+        shown.status.reason = if controller.lacks_share() {
+            Some(Reason::WaitsForShare)
+        } else {
+            (!controller.lacks_data()).then_some(Reason::Pulling)
+        };
         shown.status.download = controller.download();
         shown.status.timestamp = (worker.now)();
         worker.report(&shown).await;
