@@ -52,7 +52,10 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("drbd", &["atomicfile", "exec", "fsutil", "model"]),
     ("history", &["atomicfile", "model"]),
     ("sha2", &[]),
-    ("volumes", &["atomicfile", "exec", "fsutil", "model", "resolver"]),
+    (
+        "volumes",
+        &["atomicfile", "exec", "fsutil", "model", "nftables", "resolver"],
+    ),
     // engine
     ("containerd", &["atomicfile", "exec", "fsutil", "model"]),
     (

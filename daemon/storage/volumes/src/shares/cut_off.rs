@@ -9,7 +9,12 @@ use fsutil::mounts::Mounts;
 use fsutil::threads::run_blocking;
 use futures::future::join_all;
 use model::ShareProtocol;
+use rustix::fs::{AtFlags, StatxFlags, statx};
+use std::fs::File;
+use std::io;
 use std::net::SocketAddr;
+use std::os::fd::AsRawFd as _;
+use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -17,7 +22,7 @@ use tokio::time::Instant;
 const EXIT_TIME: Duration = Duration::from_secs(1);
 /// The additional time that it gets once a share was cut off.
 const RELEASE_TIME: Duration = Duration::from_secs(45);
-/// The timeout for a forced unmount.
+/// The timeout for [`shut_down`].
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Volumes {
@@ -67,7 +72,7 @@ impl Volumes {
 
         // Not on the threads for servers: all of them may be waiting for this one.
         let (this, volume) = (self.clone(), name.to_owned());
-        let cancelled = run_blocking(move || cancel_nfs_requests(&this.data(&volume)));
+        let cancelled = run_blocking(move || shut_down(&this.data(&volume)));
         let _ = tokio::time::timeout(CANCEL_TIMEOUT, cancelled).await;
 
         let Some(server) = self.smb_server(name).await else {
@@ -119,17 +124,48 @@ impl Volumes {
     }
 }
 
-/// Fails the requests of an NFS mount, which stays in its place. Blocks.
-pub(super) fn cancel_nfs_requests(at: &std::path::Path) {
+/// Has the kernel fail the requests of a mount for good. The mount stays in its place. Blocks.
+pub(super) fn shut_down(at: &Path) {
     let Ok(mounts) = Mounts::read() else {
         return;
     };
-    let (Some("nfs" | "nfs4"), Some(device)) = (mounts.kind_at(at), mounts.devices_at(at).pop()) else {
+    let Some((kind, device)) = mounts.kind_at(at).zip(mounts.devices_at(at).pop()) else {
         return;
     };
 
-    // This fails all later requests too. Kernels before 6.5 lack the file, and need a forced unmount for each request of a program's exit.
-    if std::fs::write(format!("/sys/fs/nfs/{device}/shutdown"), "1").is_err() {
+    let done = match kind {
+        "nfs" | "nfs4" => std::fs::write(format!("/sys/fs/nfs/{device}/shutdown"), "1"),
+        "cifs" | "smb3" => shut_down_smb(at, device),
+        _ => Err(io::ErrorKind::Unsupported.into()),
+    };
+    // Such as NFS before Linux 6.5. This fails only the requests that wait now, so a program's exit needs several calls.
+    if done.is_err() {
         device::cancel_requests(at);
     }
+}
+
+#[allow(
+    unsafe_code,
+    reason = "ioctls have no safe form: this one passes an int that lives for the call"
+)]
+fn shut_down_smb(at: &Path, device: &str) -> io::Result<()> {
+    const WITHOUT_FLUSH: u32 = 2;
+    nix::ioctl_read!(cifs_ioc_shutdown, b'X', 125, u32);
+
+    // ext4 obeys the same ioctl, and the folder is the card's if the share has just been unmounted.
+    let top = File::open(at)?;
+    let facts = statx(
+        &top,
+        "",
+        AtFlags::EMPTY_PATH | AtFlags::STATX_DONT_SYNC,
+        StatxFlags::empty(),
+    )?;
+    if format!("{}:{}", facts.stx_dev_major, facts.stx_dev_minor) != device {
+        return Ok(());
+    }
+
+    let mut flags = WITHOUT_FLUSH;
+    // SAFETY: the descriptor is open while `top` lives, and the kernel reads one int.
+    unsafe { cifs_ioc_shutdown(top.as_raw_fd(), &raw mut flags) }?;
+    Ok(())
 }

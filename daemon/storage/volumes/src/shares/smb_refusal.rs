@@ -1,7 +1,8 @@
 //! Ends the kernel's wait for an SMB server that is away.
 //!
-//! With the option `hard`, the kernel's own threads wait for a new connection, and no signal, forced unmount or ioctl ends that wait. But
-//! they give up if the server refuses the handshake. So the kernel's connections go to a port of this board that does.
+//! With the option `hard`, the kernel's own threads wait for a new connection, and no signal, forced unmount or ioctl ends that wait. Only
+//! after a handshake do they notice that their mount was shut down. So the kernel's connections go to a port of this board, which refuses
+//! every handshake.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -14,6 +15,8 @@ use tokio::task::JoinSet;
 const DURATION: Duration = Duration::from_secs(30);
 /// The most connections that are open at once; each mount has one.
 const MAX_CONNECTIONS: usize = model::MAX_SHARES;
+/// The pause before an answer. Mounts that were not shut down retry their writes at once.
+const PAUSE: Duration = Duration::from_millis(10);
 
 const HEADER_BYTES: usize = 64;
 /// The length of a header with [`ERROR_BODY`], as it precedes them.
@@ -94,6 +97,8 @@ async fn answer(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<(
         let mut header = [0; HEADER_BYTES];
         request.read_exact(&mut header).await?;
         tokio::io::copy(&mut request, &mut tokio::io::sink()).await?;
+
+        tokio::time::sleep(PAUSE).await;
 
         // The status, one credit, the flag of a response, and no next message ([MS-SMB2] 2.2.1).
         header[8..12].copy_from_slice(&STATUS_REQUEST_NOT_ACCEPTED.to_le_bytes());

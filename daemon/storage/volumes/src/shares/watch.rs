@@ -1,6 +1,6 @@
 //! Watching the shares that are in use.
 
-use super::cut_off::cancel_nfs_requests;
+use super::cut_off::shut_down;
 use super::mount::STALE_FILE;
 use super::server;
 use crate::{Volumes, device};
@@ -114,7 +114,12 @@ impl Volumes {
                 Errno::EAGAIN | Errno::EINTR | Errno::ECONNABORTED | Errno::EHOSTDOWN
             )
         };
-        let look = move || nix::sys::statfs::statfs(&this.data(&name)).is_err_and(is_lasting);
+        let look = move || {
+            // An SMB mount that was shut down still answers the first.
+            let data = this.data(&name);
+            let looked = nix::sys::statfs::statfs(&data).and_then(|_| nix::sys::stat::stat(&data));
+            looked.is_err_and(is_lasting)
+        };
         let looked = async { self.shared.remote_threads.acquire(TIMEOUT).await?.run(look).await };
         matches!(tokio::time::timeout(TIMEOUT, looked).await, Ok(Ok(true)))
     }
@@ -133,7 +138,7 @@ impl Volumes {
                     return Ok(());
                 }
                 if is_away {
-                    cancel_nfs_requests(&data);
+                    shut_down(&data);
                 }
                 this.edit_share_state(&volume, |state| state.is_broken = false);
                 device::unmount(&data)
