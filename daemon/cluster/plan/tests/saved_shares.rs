@@ -1,6 +1,6 @@
 //! An included share is saved by itself, and nothing that happens to its app reaches its files.
 
-use crate::owner::home::{APP, Home, move_to, rehearsal};
+use crate::owner::home::{APP, Home, SERVICES, move_to, rehearsal};
 use crate::rehearsals::copy_of;
 use crate::simulated::{node_id, spec};
 use management::*;
@@ -25,7 +25,10 @@ pub fn with_share(seed: u64, is_included: bool) -> Home {
     );
     home.simulated.commit(Transaction::new().create(share));
 
-    let mut words = vec!["mount=films", "label:bramble.update.backup=volumes"];
+    for name in SERVICES {
+        spec::change(&mut home.simulated, name, &["label:bramble.update.backup=volumes"]);
+    }
+    let mut words = vec!["mount=films"];
     words.extend(is_included.then_some("include=/mnt/films"));
     spec::change(&mut home.simulated, "shop_web", &words);
     home.until("the share", |home| {
@@ -58,7 +61,7 @@ pub fn back_up_without_nas(home: &mut Home) {
 
     assert_eq!(
         error,
-        "the backup is incomplete:\n  share films was not saved: nas does not answer"
+        "failed: the backup is incomplete:\n  share films was not saved: nas does not answer"
     );
     assert!(snapshots_of(home, "rows") > before[0] && snapshots_of(home, "photos") > before[1]);
 }
