@@ -21,7 +21,7 @@ type Group = (&'static str, &'static [&'static str]);
 
 const TOP: &[Group] = &[
     ("Everyday", &["status", "app", "store", "files", "top"]),
-    ("Data", &["backup", "restore", "undo", "volume", "disk"]),
+    ("Data", &["backup", "restore", "undo", "volume", "disk", "share"]),
     (
         "Access",
         &["password", "address", "https", "device", "token", "context"],
@@ -32,6 +32,7 @@ const TOP: &[Group] = &[
             "board",
             "update",
             "alert",
+            "ups",
             "balance",
             "swarm",
             "shutdown",

@@ -22,7 +22,7 @@ volumes:
   config:
   metadata:
   podcasts:
-  # The shared folder of the app samba.
+  # A share on a NAS, or else the shared folder of the app samba.
   media:
     external: true
-    name: samba_files
+    name: ${LIBRARY:-samba_files}

@@ -10,7 +10,7 @@ services:
       REDIS_HOSTNAME: queue
       IMMICH_MACHINE_LEARNING_URL: http://learning:3003
     volumes:
-      - library:/data
+      - ${LIBRARY:+chosen-}library:/data
     depends_on: [database, queue]
     # The image has its own test. The first start imports the names of all places.
     healthcheck:
@@ -86,6 +86,10 @@ services:
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   library:
+  # Takes the place of library if LIBRARY names a share on a NAS.
+  chosen-library:
+    external: true
+    name: ${LIBRARY:-none}
   models:
   queue:
   database:

@@ -37,7 +37,7 @@ services:
 volumes:
   config:
   cache:
-  # The shared folder of the app samba.
+  # A share on a NAS, or else the shared folder of the app samba.
   media:
     external: true
-    name: samba_files
+    name: ${LIBRARY:-samba_files}

@@ -23,7 +23,7 @@ services:
       resources: { reservations: { memory: 128M } }
 volumes:
   data:
-  # The shared folder of the app samba.
+  # A share on a NAS, or else the shared folder of the app samba.
   media:
     external: true
-    name: samba_files
+    name: ${LIBRARY:-samba_files}

@@ -16,7 +16,7 @@ services:
       # Published only if PORT has a value: a port would lead past a sign-in of the route.
       - "${PORT:-127.0.0.1:}:2342"
     volumes:
-      - originals:/photoprism/originals
+      - ${LIBRARY:+chosen-}originals:/photoprism/originals
       - storage:/photoprism/storage
     healthcheck:
       test: [CMD, curl, -fsS, -o, /dev/null, "http://127.0.0.1:2342/api/v1/status"]
@@ -32,4 +32,8 @@ services:
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   originals:
+  # Takes the place of originals if LIBRARY names a share on a NAS.
+  chosen-originals:
+    external: true
+    name: ${LIBRARY:-none}
   storage:

@@ -190,8 +190,13 @@ fn missing(file: &str, wanted: &Wanted, cluster: &Cluster) -> Vec<Problem> {
             .map(|name| ("volume", name)),
     );
     let problem = |(kind, name): (&str, &String)| {
+        let as_share = if kind == "volume" {
+            " add it as a share,"
+        } else {
+            ""
+        };
         let text = format!(
-            "The {kind} {name} is external, but the cluster does not have it. Deploy the app that has it first, or remove external: true."
+            "The {kind} {name} is external, but the cluster does not have it. Deploy the app that has it first,{as_share} or remove external: true."
         );
         Problem::error(lines::of_key(file, &[&format!("{kind}s")], name), text)
     };

@@ -144,7 +144,10 @@ fn sort_volumes(app: &str, listed: &[Json], services: &[Service], apps: &[AppSta
     let mut creators: BTreeMap<&str, Option<&str>> = names.map(|name| (name, None)).collect();
     for volume in listed {
         let name = cluster::volume_name(volume);
-        if is_of_app(volume, app) {
+        if volume["Status"]["IsShare"] == true {
+            // Its files are the server's, and it belongs to the cluster even if the app's file has declared it.
+            creators.remove(name);
+        } else if is_of_app(volume, app) {
             creators.entry(name).or_default();
         } else if let Some(creator) = creators.get_mut(name) {
             *creator = cluster::label(volume, STACK_LABEL);

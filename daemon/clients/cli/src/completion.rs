@@ -22,7 +22,7 @@ Examples:
   bramble completion fish | source     in ~/.config/fish/config.fish
 
 The image and the Debian package set this up. Tab completes commands, options, and the names of apps,
-services, stores, volumes and boards.";
+services, stores, volumes, shares and boards.";
 
 /// `bramble completion`
 #[derive(Args)]
@@ -66,6 +66,7 @@ enum Names {
     ReadyApps,
     Stores,
     Services,
+    Shares,
     Volumes,
     VolumePaths,
     Boards,
@@ -82,6 +83,7 @@ fn with_names(command: Command) -> Command {
             Some("APP|VOLUME") => &[Names::Apps, Names::Volumes],
             Some("STORE") => &[Names::Stores],
             Some("SERVICE") => &[Names::Services],
+            Some("SHARE") => &[Names::Shares],
             Some("VOLUME") => &[Names::Volumes],
             Some("VOLUME:PATH") => &[Names::VolumePaths],
             Some("BOARD") => &[Names::Boards],
@@ -156,6 +158,10 @@ async fn fetch(api: &ApiClient, kind: Names, typed: &[String]) -> anyhow::Result
                 );
             }
             names
+        }
+        Names::Shares => {
+            let all = api.call(management::api::shares()).await?;
+            all.into_iter().map(|share| share.name).collect()
         }
         Names::Volumes => crate::volume::all(api)
             .await?

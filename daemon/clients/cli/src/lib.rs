@@ -20,6 +20,7 @@ mod no_quorum;
 mod operation;
 mod options;
 mod question;
+mod share;
 mod shutdown;
 mod small_file;
 mod status;
@@ -31,6 +32,7 @@ mod token;
 mod top;
 mod undo;
 mod update;
+mod ups;
 mod volume;
 
 pub use console::{AskPassword, PagePassword};
@@ -71,6 +73,9 @@ pub enum Command {
     /// Send lasting problems to ntfy, a webhook or mail; let a service notice a dead cluster.
     #[command(after_help = alert::EXAMPLES)]
     Alert(Noun<alert::Command>),
+    /// Watch a UPS, and stop the apps cleanly before its battery is empty.
+    #[command(after_help = ups::EXAMPLES)]
+    Ups(Noun<ups::Ups>),
     /// Run compose files and ready apps, go back to earlier versions, and update their images.
     #[command(after_help = app::EXAMPLES)]
     App(Noun<app::Command>),
@@ -99,6 +104,9 @@ pub enum Command {
     /// List the boards' disks, and use USB or NVMe disks for volumes and backups.
     #[command(after_help = disk::EXAMPLES)]
     Disk(Noun<disk::Command>),
+    /// Use folders of a NAS as volumes, by NFS or SMB.
+    #[command(after_help = share::EXAMPLES)]
+    Share(Noun<share::Command>),
     /// List, follow and cancel volume moves, backups, restores and updates of apps.
     #[command(after_help = operation::EXAMPLES)]
     Operation(Noun<operation::Command>),
@@ -157,9 +165,11 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         Command::Https(noun) => runtime.block_on(Box::pin(https::run(noun))),
         Command::Token(noun) => runtime.block_on(Box::pin(token::run(noun))),
         Command::Device(noun) => runtime.block_on(Box::pin(device::run(noun))),
+        Command::Ups(noun) => runtime.block_on(Box::pin(ups::run(noun))),
         Command::Alert(noun) => runtime.block_on(Box::pin(alert::run(noun))),
         Command::App(noun) => runtime.block_on(Box::pin(app::run(noun))),
         Command::Store(noun) => runtime.block_on(Box::pin(store::run(noun))),
+        Command::Share(noun) => runtime.block_on(Box::pin(share::run(noun))),
         Command::Disk(noun) => runtime.block_on(Box::pin(disk::run(noun))),
         Command::Files { command, socket } => {
             runtime.block_on(Box::pin(files::run(command, &socket.client()?)))

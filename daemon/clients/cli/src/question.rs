@@ -3,9 +3,11 @@
 //! - Prompts go to standard error, because standard output may be redirected.
 //! - Answers are read without a terminal too: scripts write them to standard input, and `ssh` does so without `-t`.
 //! - An empty answer, the end of the input and Ctrl-C abort the command, so commands prompt before they change anything.
-//! - Input is echoed, because users copy keys from paper.
+//! - Input is echoed, because users copy keys from paper. Only the password of another server is hidden.
 
 use anyhow::{Context as _, bail};
+use model::Hidden;
+use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use std::io::{BufRead, IsTerminal as _};
 
 /// Longest answer, in bytes.
@@ -20,6 +22,44 @@ pub fn ask(question: &str) -> anyhow::Result<String> {
         Some(answer) if !answer.is_empty() => Ok(answer),
         _ => bail!("no answer given; nothing was changed"),
     }
+}
+
+/// Prompts for a password, which a terminal does not show.
+///
+/// # Errors
+/// If there is no answer.
+pub(crate) fn ask_password(question: &str) -> anyhow::Result<Hidden<String>> {
+    // After Ctrl-C, the shell restores the terminal.
+    let input = std::io::stdin();
+    let before = tcgetattr(&input).ok();
+    if let Some(mut hiding) = before.clone() {
+        hiding.local_modes -= LocalModes::ECHO;
+        tcsetattr(&input, OptionalActions::Now, &hiding).context("hiding the password")?;
+    }
+
+    eprint!("{question}");
+    let password = read_password();
+    eprintln!();
+
+    if let Some(before) = before {
+        tcsetattr(&input, OptionalActions::Now, &before).context("restoring the terminal")?;
+    }
+    password
+}
+
+/// Reads a password from the first line of standard input.
+///
+/// # Errors
+/// If there is no such line.
+pub(crate) fn read_password() -> anyhow::Result<Hidden<String>> {
+    first_line(std::io::stdin().lock()).map(Hidden::new)
+}
+
+/// Spaces may be part of a password.
+fn first_line(input: impl BufRead) -> anyhow::Result<String> {
+    let line = input.take(MAX_ANSWER).lines().next().transpose();
+    line.context("reading the password")?
+        .context("no password given; nothing was changed")
 }
 
 /// Asks for confirmation.
@@ -85,6 +125,13 @@ mod tests {
         let endless = "x".repeat(10_000);
         let read = read_line(endless.as_bytes()).unwrap();
         assert_eq!(read.map(|line| line.len()), Some(4096));
+    }
+
+    #[test]
+    fn a_password_keeps_its_spaces() {
+        assert_eq!(first_line(&b" a,b \r\nrest"[..]).unwrap(), " a,b ");
+        assert_eq!(first_line(&b"pw"[..]).unwrap(), "pw");
+        assert!(first_line(&b""[..]).is_err());
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 /// Parts of the API's paths, with their content in the owner's words. The first match counts.
-const SUBJECTS: [(&str, &str); 14] = [
+const SUBJECTS: [(&str, &str); 16] = [
     ("/files/", "the files"),
     ("/partitions/", "the files"),
     ("/bramble/alerts", "the alerts"),
@@ -21,7 +21,9 @@ const SUBJECTS: [(&str, &str); 14] = [
     ("/bramble/devices", "the devices"),
     ("/bramble/disks", "the disks"),
     ("/bramble/history", "the history"),
+    ("/bramble/shares", "the shares"),
     ("/bramble/stores", "the stores"),
+    ("/bramble/ups", "the UPS"),
     ("/bramble/usage", "the usage"),
     ("/secrets", "the settings"),
     ("/swarm", "the settings"),

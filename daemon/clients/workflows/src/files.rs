@@ -2,7 +2,7 @@
 
 use client::ApiClient;
 use model::errdefs::Error;
-use model::{Node, Volume};
+use model::{Node, NodeState, Protocol, Volume, VolumeStatus};
 
 /// A volume on the board that has its files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +20,18 @@ impl Place {
     /// If no board can serve the files now.
     pub fn of(volume: &Volume, nodes: &[Node]) -> Result<Self, Error> {
         let (name, status) = (&volume.name, volume.status.clone().unwrap_or_default());
+        if status.is_share {
+            let unserved = || {
+                Error::Unavailable(format!(
+                    "no board can open the share {name} now: see bramble board ls"
+                ))
+            };
+            let node = server_of_share(&status, nodes).ok_or_else(unserved)?;
+            return Ok(Self {
+                node: node.id.to_string(),
+                volume: name.clone(),
+            });
+        }
         if status.away {
             return Err(Error::Unavailable(format!(
                 "{name} is on {}, which does not answer",
@@ -60,10 +72,53 @@ impl Place {
     }
 }
 
+/// Any board can open a share, unless it has other files by that name. The choice is steady, so that an upload resumes on its board.
+fn server_of_share<'a>(status: &VolumeStatus, nodes: &'a [Node]) -> Option<&'a Node> {
+    let can_serve = |node: &&Node| {
+        node.status.state == NodeState::Ready
+            && !node.description.witness
+            && node.protocol() >= Protocol::CURRENT
+            && node.is_compatible()
+            && !status.also_on.contains(&node.description.hostname)
+    };
+    nodes.iter().filter(can_serve).min_by_key(|node| &node.id)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn a_share_is_served_by_a_board_that_is_up_and_has_no_other_files_by_its_name() {
+        let node = |name: &str, state| {
+            let mut node = Node {
+                id: name.into(),
+                ..Node::default()
+            };
+            name.clone_into(&mut node.description.hostname);
+            node.description.protocol = Some(Protocol::CURRENT);
+            node.status.state = state;
+            node
+        };
+        let nodes = [
+            node("a", NodeState::Down),
+            node("b", NodeState::Ready),
+            node("c", NodeState::Ready),
+        ];
+        let status = VolumeStatus {
+            is_share: true,
+            also_on: vec!["b".to_owned()],
+            ..VolumeStatus::default()
+        };
+        let share = Volume {
+            status: Some(status),
+            ..Volume::default()
+        };
+
+        assert_eq!(Place::of(&share, &nodes).unwrap().node, "c");
+        assert!(Place::of(&share, &nodes[..2]).is_err());
+    }
 
     #[test]
     fn a_board_that_cannot_serve_the_files_is_named() {

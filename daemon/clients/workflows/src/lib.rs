@@ -10,6 +10,7 @@ pub mod copy;
 pub mod device;
 pub mod files;
 pub mod put_back;
+pub mod share;
 pub mod shutdown;
 pub mod token;
 pub mod undo;

@@ -5,6 +5,8 @@ use crate::rollout::is_newer;
 use serde::Deserialize;
 
 const WEB_PORT: &str = "Port without a sign-in, for devices that can't use the address (optional)";
+/// The volume of the ready app Samba, which is the usual library of players.
+const SAMBA_FILES: &str = "samba_files";
 
 /// The content of `NAME.toml`. Unknown keys are ignored, as they may be those of a later release.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -50,7 +52,7 @@ impl AppDescription {
             },
             description: self.description,
             docs: self.docs,
-            needs: file.contains("name: samba_files").then(|| "samba".to_owned()),
+            needs: file.contains(SAMBA_FILES).then(|| "samba".to_owned()),
             steps: self.steps,
             stays_awake: self.stays_awake,
             file: file.to_owned(),
@@ -63,6 +65,7 @@ impl AppDescription {
         let port = self.port.map(|port| port.to_string());
         let usual_label = if port.is_some() { "Port" } else { WEB_PORT };
         let port_label = self.port_label.as_deref().unwrap_or(usual_label);
+        let library = file.contains(SAMBA_FILES).then_some(SAMBA_FILES);
         let known = [
             ("ADDRESS", Kind::Address, "Address", Some(address.as_str())),
             ("PORT", Kind::Port, port_label, port.as_deref()),
@@ -71,6 +74,7 @@ impl AppDescription {
             ("OPEN_SIGNUPS", Kind::Switch, "Anyone may sign up", Some("true")),
             ("STICK", Kind::Stick, "Zigbee or Z-Wave stick", None),
             ("TZ", Kind::Zone, "Time zone", Some("UTC")),
+            ("LIBRARY", Kind::Text, "Share or volume with its library", library),
             ("BOARD", Kind::Board, "Board that stores its data", None),
             (
                 "DATABASE_PASSWORD",

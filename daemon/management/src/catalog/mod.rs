@@ -136,6 +136,11 @@ impl Question {
             hex_digits: None,
         }
     }
+
+    /// True if the answer names the share or volume with the app's media. It is no kind of its own, which the previous release could not read.
+    pub fn is_library(&self) -> bool {
+        self.name == "LIBRARY" && self.kind == AnswerKind::Text
+    }
 }
 
 /// A kind of answer.

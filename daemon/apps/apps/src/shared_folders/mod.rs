@@ -176,11 +176,12 @@ impl<'a> Sharing<'a> {
         }
     }
 
+    /// The board that has a volume's files; none for a share.
     fn board(&self, volume: &str) -> Option<&'a str> {
         let listed = cluster::named(&self.cluster.listed_volumes, volume)?;
         listed["Status"]["Board"]
             .as_str()
-            .filter(|board| !board.is_empty())
+            .filter(|board| !board.is_empty() && listed["Status"]["IsShare"] != true)
     }
 
     /// The reason why a service can't mount one more volume, with the remedy.

@@ -205,15 +205,13 @@ async fn show(
     let app = apps::list(api).await?.into_iter().find(|app| app.name == name);
     let app = app.with_context(|| format!("app {name} not found: see bramble app ls"))?;
     let waiting = apps::waiting(api, name).await?;
+    let shares = workflows::share::of_app(api, name).await?;
     if output.json {
-        return print_json(&json::details(
-            &app,
-            &super::list(api).await?,
-            version.as_ref(),
-            &waiting,
-        ));
+        let mut details = json::details(&app, &super::list(api).await?, version.as_ref(), &waiting);
+        details["Shares"] = serde_json::to_value(shares)?;
+        return print_json(&details);
     }
-    report::print(report::one(&app, version.as_ref(), &waiting));
+    report::print(report::one(&app, version.as_ref(), &waiting, &shares));
     Ok(())
 }
 

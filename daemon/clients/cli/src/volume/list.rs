@@ -24,6 +24,11 @@ pub(super) fn text(volumes: &[Volume]) -> String {
     }
     let row = |volume: &Volume| {
         let status = volume.status.clone().unwrap_or_default();
+        if status.is_share {
+            // Its state is that of its server, which bramble share ls shows.
+            return [volume.name.as_str(), "share", "-", "-", "-"].map(str::to_owned);
+        }
+
         let boards = match status.copies.is_empty() {
             true => status.board.clone(),
             false => Vec::from_iter(status.copies.iter().map(|copy| copy.board.as_str())).join(", "),

@@ -162,6 +162,9 @@ fn not_of_board(error: anyhow::Error, named: Option<&Volume>, board: &str) -> an
 /// The name and board of the volume that was requested as `name`, if the name is unambiguous and the volume can be moved.
 fn meant(volume: &Volume, name: &str) -> anyhow::Result<(String, String)> {
     let status = volume.status.clone().unwrap_or_default();
+    if status.is_share {
+        bail!("{name} is a share: its files are on a server, and every board can mount it");
+    }
     if volume.driver != "local" {
         bail!("{name} is already a {} volume", volume.driver);
     }

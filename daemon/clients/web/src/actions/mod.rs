@@ -17,9 +17,11 @@ mod operation;
 mod selection;
 mod service;
 pub(crate) mod settings;
+mod shares;
 mod storage;
 mod stores;
 mod upgrade;
+mod ups;
 
 use crate::downloads::{Content, Download};
 use crate::form::{Fields, Reply};
@@ -117,10 +119,12 @@ pub(crate) async fn act(context: &Context, target: &str, form: &Fields) -> Resul
         ["act", "nodes", id] => Box::pin(board::on_board(context, id, form)).await,
         ["act", "boards"] => Box::pin(board::on_cluster(context, form)).await,
         ["act", "storage"] => Box::pin(storage::on_storage(context, form)).await,
+        ["act", "shares"] => Box::pin(shares::act(context, form)).await,
         ["act", "disks", id] => Box::pin(storage::on_disk(context, id, form)).await,
         ["act", "backups"] => Box::pin(backups::act(context, form)).await,
         ["act", "first-steps"] => Box::pin(first_steps::act(context, form)).await,
         ["act", "files"] => Box::pin(files::act(context, form)).await,
+        ["act", "ups"] => Box::pin(ups::act(context, form)).await,
         ["act", "alerts"] => Box::pin(alerts::act(context, form)).await,
         ["act", "household"] => Box::pin(household::choose(context, form)).await,
         ["act", "devices"] => Box::pin(devices::act(context, form)).await,

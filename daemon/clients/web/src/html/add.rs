@@ -117,11 +117,16 @@ fn questions(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
     if asks_for_board && (view.ask)(disks.clone()).is_none() {
         return crate::pending::note(&disks, None);
     }
+    let shares = Query::Api(management::api::shares().uri);
+    let asks_for_library = ready.fields.iter().any(Field::is_library);
+    if asks_for_library && (view.ask)(shares.clone()).is_none() {
+        return crate::pending::note(&shares, None);
+    }
     // On another board, it would begin with empty volumes.
     let home = installed(&ready.name).and_then(|app| app.home());
     html! {
         @if let Some(other) = ready.needs.as_deref().filter(|other| installed(other).is_none()) {
-            p.note { "Install " a href=(link(&["add", "ready", other])) { (other) } " first." }
+            p.note { "Install " a href=(link(&["add", "ready", other])) { (other) } " first" @if asks_for_library { ", or choose a share as the library" } "." }
         }
         @match versions {
             Ok(versions) => {
@@ -152,6 +157,12 @@ fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<
     let value = known.or(field.default.as_deref()).unwrap_or_default();
     let text = input(&field.label, &field.name);
     match field.kind {
+        _ if field.is_library()
+            && last.is_some_and(|last| last.origin.is_some() && !last.file.contains(&field.name)) =>
+        {
+            html! { p.quiet { "To choose a share as the library, take the app's newer file first." } }
+        }
+        _ if field.is_library() => super::shares::library(view, field, known),
         Kind::Generated => html! {},
         Kind::Board => {
             let nodes = view.state.nodes.iter();

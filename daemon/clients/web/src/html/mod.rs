@@ -45,6 +45,7 @@ mod remedies;
 pub(crate) mod removal;
 pub(crate) mod repository;
 mod secrets;
+pub(crate) mod shares;
 mod shell;
 mod sleep;
 mod storage;
@@ -56,6 +57,7 @@ mod trust;
 pub(crate) mod undo;
 pub(crate) mod update;
 pub(crate) mod upgrade;
+mod ups;
 mod usage;
 mod volume;
 pub(crate) mod whole_app;
@@ -209,6 +211,7 @@ fn settings(view: &View<'_>, tab: &str) -> Option<Markup> {
     let content = match tab {
         "addresses" => addresses::tab(view),
         "alerts" => alerts::tab(view),
+        "ups" => ups::tab(view),
         "secrets" => secrets::tab(view),
         "devices" if view.is_admin() => devices::tab(view),
         "household" if view.is_admin() => household::tab(view),
@@ -220,6 +223,7 @@ fn settings(view: &View<'_>, tab: &str) -> Option<Markup> {
         ("household", "Household"),
         ("devices", "Devices"),
         ("alerts", "Alerts"),
+        ("ups", "UPS"),
         ("secrets", "Secrets"),
         ("access", "Access"),
     ];

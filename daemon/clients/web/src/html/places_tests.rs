@@ -79,6 +79,10 @@ fn answer(query: &Query) -> Option<Value> {
             "/bramble/stores" => {
                 json!([{ "Name": EVIL, "Url": EVIL, "Error": EVIL, "Skipped": [{ "Name": EVIL, "Reason": EVIL }] }])
             }
+            "/bramble/ups" => json!({ "Address": EVIL, "User": EVIL, "Reading": { "Status": EVIL } }),
+            "/bramble/shares" => {
+                json!([{ "Name": "films", "Address": EVIL, "User": EVIL, "Options": EVIL, "Users": [EVIL], "Faults": { EVIL: { "Text": EVIL } } }])
+            }
             "/bramble/alerts" => json!({ "Targets": [{ "Name": EVIL, "Server": EVIL }] }),
             "/bramble/usage" => json!({ "Boards": [{ "Name": EVIL }], "Apps": [{ "Name": EVIL }] }),
             "/bramble/usage/history" => {
@@ -93,7 +97,7 @@ fn answer(query: &Query) -> Option<Value> {
 }
 
 /// Places with names in them, each with the least role that sees it.
-const PLACES: [(AccessRole, &[&str]); 26] = [
+const PLACES: [(AccessRole, &[&str]); 28] = [
     (AccessRole::Admin, &["files", EVIL, EVIL]),
     (AccessRole::View, &["apps"]),
     (AccessRole::View, &["apps", EVIL]),
@@ -113,12 +117,14 @@ const PLACES: [(AccessRole, &[&str]); 26] = [
     (AccessRole::View, &["apps", EVIL, "usage", "month"]),
     (AccessRole::View, &["storage"]),
     (AccessRole::View, &["storage", EVIL]),
+    (AccessRole::View, &["storage", "films"]),
     (AccessRole::View, &["backups"]),
     (AccessRole::Admin, &["backups", "key"]),
     (AccessRole::Admin, &["backups", "volume", EVIL]),
     (AccessRole::View, &["activity"]),
     (AccessRole::View, &["activity", "operation", "o1"]),
     (AccessRole::View, &["settings", "alerts"]),
+    (AccessRole::View, &["settings", "ups"]),
     (AccessRole::View, &["settings", "secrets"]),
 ];
 

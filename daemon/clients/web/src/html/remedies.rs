@@ -218,6 +218,10 @@ fn place_of_remedy(
 fn place_of_subject(view: &View<'_>, condition: &Condition) -> Option<(String, &'static str)> {
     let subject = &condition.subject;
     Some(match subject.kind {
+        SubjectKind::Volume if super::shares::is_about_shares(condition) => {
+            (link(&["storage", &subject.name]), "See the share")
+        }
+        _ if super::shares::is_about_shares(condition) => (link(&["storage"]), "See the shares"),
         SubjectKind::Backups => (link(&["backups"]), "See the backups"),
         SubjectKind::Service | SubjectKind::App => (link(&["apps", app_of(view, condition)]), "See the app"),
         SubjectKind::Volume if !subject.name.starts_with('/') => {

@@ -1,9 +1,9 @@
-//! Storage: all volumes, the boards' cards, and their disks.
+//! Storage: all volumes and shares, the boards' cards, and their disks.
 
 use super::forms::Target;
 use super::parts::{self, head, joined, section};
 use super::volume::{self, Listed};
-use super::{activity, boards, conditions, discard, full, icon};
+use super::{activity, boards, conditions, discard, full, icon, shares};
 use crate::app::App;
 use crate::boards::{Level, size};
 use crate::order;
@@ -18,10 +18,11 @@ const FORGOTTEN: &str = "Only for a disk that is gone for good. The cluster stop
 pub(super) fn place(view: &View<'_>, apps: &[App<'_>]) -> Markup {
     html! {
         (head("Storage", None, html! {}))
-        (conditions::section(view, "attention", true, &|condition| condition.subject.kind == SubjectKind::Volume))
+        (conditions::section(view, "attention", true, &|condition| condition.subject.kind == SubjectKind::Volume || shares::is_about_shares(condition)))
         (activity::under_way(view))
         (section("volumes", "Volumes", volumes(view, apps)))
         (super::undo::list(view))
+        (section("shares", "Shares", shares::list(view)))
         (section("cards", "Cards", cards(view)))
         (section("disks", "Disks", disks(view)))
     }

@@ -2,7 +2,7 @@
 
 use super::forms::{Target, check_box, input, select};
 use super::parts::{self, fact, fold, head, joined};
-use super::{backups, conditions, discard, storage};
+use super::{backups, conditions, discard, shares, storage};
 use crate::app::App;
 use crate::boards::{Level, size};
 use crate::lookups::Query;
@@ -61,7 +61,7 @@ pub(super) fn listed_name(view: &View<'_>, board: &str, name: &str) -> String {
     }
 }
 
-/// All volumes, or the note to show in their place.
+/// All volumes except shares, or the note to show in their place.
 pub(super) fn all(view: &View<'_>) -> Result<Vec<Listed>, Markup> {
     let measured = view.get::<Volumes>(Query::Slow("/system/df?type=volume".to_owned()));
     let measured = measured
@@ -91,7 +91,8 @@ pub(super) fn all(view: &View<'_>) -> Result<Vec<Listed>, Markup> {
         }
     };
     let all = view.get::<Volumes>(Query::api("/volumes"))?.volumes;
-    Ok(all.into_iter().flatten().map(listed).collect())
+    let all = all.into_iter().flatten().map(listed);
+    Ok(all.filter(|one| !one.status.is_share).collect())
 }
 
 impl Listed {
@@ -168,14 +169,23 @@ impl Listed {
 
 pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Markup> {
     let above = Some(("#/storage", "Storage"));
+    let waiting = |note: Markup| Some(html! { (head(&view.volume_name(name), above, html! {})) (note) });
+    let shares = shares::all(view);
+    if let Some(share) = shares.iter().flatten().find(|share| share.name == name) {
+        return Some(shares::place(view, apps, share));
+    }
+
     let all = match all(view) {
         Ok(all) => all,
-        Err(note) => return Some(html! { (head(&view.volume_name(name), above, html! {})) (note) }),
+        Err(note) => return waiting(note),
     };
     let one = all
         .iter()
         .find(|one| one.volume.name == name)
-        .or(all.iter().find(|one| plain(&one.volume) == name))?;
+        .or(all.iter().find(|one| plain(&one.volume) == name));
+    let Some(one) = one else {
+        return waiting(shares.err()?);
+    };
     let ((level, state), users, subject) =
         (one.state(), one.users(apps), Subject::volume(plain(&one.volume)));
     let files = html! { @if view.is_admin() { a.button.first href=(file_link(name, "", &[])) { "Files" } } };

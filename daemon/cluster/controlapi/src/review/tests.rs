@@ -804,6 +804,47 @@ fn a_strangers_first_file_asks_for_all_but_its_own_objects_and_shared_media() {
 }
 
 #[test]
+fn a_database_on_a_share_is_a_caution_once() {
+    let mut shop = Shop::new();
+    shop.commit(Transaction::new().create(model::Share {
+        name: "nas".to_owned(),
+        ..model::Share::default()
+    }));
+    let deployment =
+        |shop: &Shop, added| deploy(shop.deployment(Admin, vec![db(""), service("web", TIME_ZONE), added]));
+    let warns = |shop: &Shop, added| {
+        shop.verdicts(deployment(shop, added))
+            .contains(&(DatabaseOnShare, Caution))
+    };
+
+    for (image, settings, expected) in [
+        ("postgres", "mount=nas:/var/lib/postgresql", true),
+        ("postgres", "mount=nas:/pg env=PGDATA=/pg/17", true),
+        ("postgres", "mount=nas:/dumps", false),
+        (
+            "postgres",
+            "mount=nas:/var/lib,shop_pg:/var/lib/postgresql/data",
+            false,
+        ),
+        ("custom", "mount=nas:/var/lib/mysql", true),
+        ("custom", "mount=nas:/config", false),
+        ("jellyfin", "mount=nas:/config", true),
+        ("jellyfin", "mount=nas:/config:ro", false),
+        ("jellyfin", "mount=shop_config:/config,nas:/media", false),
+    ] {
+        assert_eq!(
+            warns(&shop, service(image, settings)),
+            expected,
+            "{image} {settings}"
+        );
+    }
+
+    let accepted = deployment(&shop, service("mongo", "mount=nas:/data/db"));
+    shop.submit(accepted).unwrap();
+    assert!(!warns(&shop, service("mongo", "mount=nas:/data/db env=A=1")));
+}
+
+#[test]
 fn no_service_gets_the_token_of_a_store() {
     let mut shop = Shop::new();
     shop.commit(Transaction::new().create(Secret {

@@ -7,7 +7,8 @@
 //! exposure   more people, or less proof
 //! access     more of the board, or of the cluster's secrets   board_access: what a spec asks for; mark: what boards enforce
 //! other_apps what a stranger's file takes from outside its app   absent_board: a board that is gone
-//! closed     what an update must not reopen when it goes back
+//! closed     what an update must not reopen when it goes back   database_on_share: a database on a NAS
+//! share_options options that give a volume other files
 //! ```
 //! `controlapi` applies it to the transactions of requests, and the planner to updates of images.
 
@@ -17,12 +18,14 @@ mod backup_scope;
 mod board_access;
 pub(crate) mod closed;
 mod data;
+mod database_on_share;
 mod existing_data;
 mod exposure;
 mod images;
 mod mark;
 mod other_apps;
 mod secrets;
+mod share_options;
 
 pub use access::{secret_refusal, wish_refusal};
 pub(crate) use board_access::DEFAULT_CAPABILITIES;
@@ -183,6 +186,10 @@ impl<'a> Proposal<'a> {
             review.consequences.extend(other_apps::consequences(self, one));
             review.consequences.extend(backup_scope::consequences(self, one));
             review.consequences.extend(absent_board::consequence(self, one));
+            review.consequences.extend(share_options::consequences(self, one));
+            review
+                .consequences
+                .extend(database_on_share::consequences(self, one));
         }
         review
     }
