@@ -326,9 +326,10 @@ impl Volumes {
                 .partition::<Vec<Use>, _>(|used| this.is_share_copy(&used.name))
         });
         let (shares, others) = own.await?;
-        for used in shares {
-            Box::pin(self.unmount_share(&used.name, container, has_ended)).await;
-        }
+        let unmounts = shares
+            .iter()
+            .map(|used| self.unmount_share(&used.name, container, has_ended));
+        futures::future::join_all(unmounts).await;
         for used in others {
             let lock = self.mount_lock(&used.name).lock_owned();
             // A mount for another container may hold it for long, while it waits for the server.

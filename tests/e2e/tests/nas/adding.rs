@@ -1,6 +1,6 @@
 //! Adding and changing shares: what works, and how each mistake is named.
 
-use super::home::{Home, PASSWORD};
+use super::home::{Home, PASSWORD, step};
 use crate::backup::with_volume;
 use anyhow::{Result, ensure};
 use bramble_e2e::contains;
@@ -11,13 +11,12 @@ const AS_ANNA: &str = "--user anna --password-stdin";
 #[ignore = "needs boards that are machines: tests/vm/run shares"]
 fn on_machines_shares_are_added_and_mistakes_are_named() -> Result<()> {
     let home = &Home::start("nas-adding", 2)?;
-    home.lab.part("each kind of share", || each_kind(home))?;
-    home.lab.part("mistakes", || mistakes(home))?;
-    home.lab.part("root_squash", || root_squash(home))?;
-    home.lab
-        .part("Docker's volume options", || volume_options(home))?;
-    home.lab.part("a changed password", || changed_password(home))?;
-    home.lab.part("a server with only NFS 3", || only_nfs_3(home))
+    step("each kind of share", || each_kind(home))?;
+    step("mistakes", || mistakes(home))?;
+    step("root_squash", || root_squash(home))?;
+    step("Docker's volume options", || volume_options(home))?;
+    step("a changed password", || changed_password(home))?;
+    step("a server with only NFS 3", || only_nfs_3(home))
 }
 
 fn each_kind(home: &Home) -> Result<()> {
@@ -139,11 +138,10 @@ fn changed_password(home: &Home) -> Result<()> {
         "run -d -e constraint:node==board-1 -v films:/data busybox sleep 1000",
     )?;
     home.set_nas(&format!("password '{NEW}'"))?;
-    let refusal = home.share("check films", "").fails()?;
-    contains(&refusal, "password")?;
+    let refusal = home.share("check films", "");
     ensure!(
-        !refusal.contains("on board-2"),
-        "only one board has noticed: {refusal}"
+        !refusal.success() && refusal.stdout.matches("password is wrong").count() == 2,
+        "{refusal:?}"
     );
 
     home.share("set films --password-stdin", NEW).ok()?;

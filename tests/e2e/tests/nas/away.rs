@@ -1,10 +1,10 @@
 //! The NAS's cable is pulled while a board has dirty pages for it.
 
-use super::home::{Home, in_machine, init_backups, set_availability};
+use super::home::{Home, in_machine, init_backups, set_availability, step};
 use super::writer::Writer;
 use crate::backup::with_volume;
 use anyhow::Result;
-use bramble_e2e::{TIMEOUT, bramble, contains};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker};
 use lab::Board;
 
 #[test]
@@ -18,19 +18,19 @@ fn on_machines_an_app_waits_for_its_server_and_holds_up_no_backup_and_no_drain()
     with_volume(worker, "notes", "echo one >/data/note")?;
     init_backups(manager, "/srv/backups")?;
 
-    home.lab
-        .part("one condition, a backup, and the same program continues", || {
-            home.nas().cut()?;
-            contains(&home.unavailable(manager, 1)?[0].to_string(), "nas.local")?;
-            contains(&bramble(manager, &["backup"]).ok()?, "notes saved")?;
-            home.unavailable(manager, 1)?;
+    step("one condition, a backup, and the same program continues", || {
+        home.nas().cut()?;
+        contains(&home.unavailable(manager, 1)?[0].to_string(), "nas.local")?;
+        contains(&docker(worker, "system df --verbose")?, "notes")?;
+        contains(&bramble(manager, &["backup"]).ok()?, "notes saved")?;
+        home.unavailable(manager, 1)?;
 
-            home.nas().heal()?;
-            writer.continues()?;
-            home.unavailable(manager, 0).map(drop)
-        })?;
+        home.nas().heal()?;
+        writer.continues()?;
+        home.unavailable(manager, 0).map(drop)
+    })?;
 
-    home.lab.part("a drain, whose new task waits", || {
+    step("a drain, whose new task waits", || {
         home.nas().cut()?;
         set_availability(manager, manager, "active")?;
         set_availability(manager, worker, "drain")?;

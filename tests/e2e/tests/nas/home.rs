@@ -110,6 +110,12 @@ impl Home {
     }
 }
 
+/// Runs a step of a story, and names it. After a failure, [`Lab::part`] would wait for the NAS to join the cluster.
+pub fn step(name: &str, act: impl FnOnce() -> Result<()>) -> Result<()> {
+    println!("--- {name}");
+    act().with_context(|| name.to_owned())
+}
+
 /// Runs a line of shell in a machine, and returns its output if it succeeds.
 pub fn in_machine(board: &Board, line: &str) -> Result<String> {
     // Servers that the line starts would keep the connection open.

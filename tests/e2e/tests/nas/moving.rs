@@ -1,6 +1,6 @@
 //! An app keeps its files on the server, whichever board it runs on.
 
-use super::home::{Home, init_backups, set_availability, with_input};
+use super::home::{Home, init_backups, set_availability, step, with_input};
 use super::writer::Writer;
 use anyhow::Result;
 use bramble_e2e::{bramble, notice_soon};
@@ -14,7 +14,7 @@ fn on_machines_a_writer_outlives_a_drain_a_lost_board_and_the_servers_restart() 
     set_availability(manager, worker, "pause")?;
     let mut writer = Writer::deploy(home, manager)?;
 
-    home.lab.part("a drain", || {
+    step("a drain", || {
         set_availability(manager, worker, "active")?;
         set_availability(manager, manager, "drain")?;
         writer.starts_anew()?;
@@ -22,7 +22,7 @@ fn on_machines_a_writer_outlives_a_drain_a_lost_board_and_the_servers_restart() 
         writer.check_lines(&[manager, worker])
     })?;
 
-    home.lab.part("the server loses power", || {
+    step("the server loses power", || {
         home.nas().power_off()?;
         home.nas().start()?;
         home.wait_for_nas()?;
@@ -31,7 +31,7 @@ fn on_machines_a_writer_outlives_a_drain_a_lost_board_and_the_servers_restart() 
         Writer::never_failed(manager)
     })?;
 
-    home.lab.part("a lost board", || {
+    step("a lost board", || {
         set_availability(manager, manager, "active")?;
         notice_soon(manager)?;
         worker.power_off()?;

@@ -150,10 +150,11 @@ fn read(folder: &Path) -> Result<DataMark> {
         Err(error) if error.kind() == ErrorKind::InvalidData => None,
         read => read?,
     };
-    let has_files = folder.join("_data").try_exists()?;
-    Ok(mark
-        .filter(|mark| has_files && DataMark::is_id(&mark.id))
-        .unwrap_or_default())
+    let mark = mark.filter(|mark| DataMark::is_id(&mark.id));
+
+    // A share has no mark, and a look at its files would block while its server is away.
+    let has_files = mark.is_some() && folder.join("_data").try_exists()?;
+    Ok(mark.filter(|_| has_files).unwrap_or_default())
 }
 
 /// What the check finds under a volume's name.

@@ -11,6 +11,8 @@ use tokio::net::TcpStream;
 
 /// The timeout for a connection. It allows for two lost packets.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
+/// The timeout for a server's name. The router with the name server may be away too, and an unmount waits for the lookup.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most addresses of a server that are tried.
 const MAX_ADDRESSES: usize = 3;
 /// A mount must not share its state with other mounts, or cutting it off would fail them too.
@@ -69,7 +71,10 @@ pub(super) async fn locate(source: &ShareSource) -> Result<Option<IpAddr>, Share
     };
     let mut addresses = match server.parse() {
         Ok(address) => vec![address],
-        Err(_) => resolver::addresses(&server).await.unwrap_or_default(),
+        Err(_) => match tokio::time::timeout(LOOKUP_TIMEOUT, resolver::addresses(&server)).await {
+            Ok(Ok(found)) => found,
+            Ok(Err(_)) | Err(_) => Vec::new(),
+        },
     };
     addresses.sort_by_key(IpAddr::is_ipv6);
 
@@ -145,10 +150,15 @@ pub(super) fn refusal(source: &ShareSource, error: Errno) -> ShareFault {
                 source.user().as_deref().unwrap_or("guest")
             ),
         ),
-        (
-            ShareProtocol::Smb,
-            Errno::EOPNOTSUPP | Errno::EHOSTDOWN | Errno::ECONNABORTED | Errno::ECONNRESET,
-        ) => (
+        // The kernel does not tell a server that hangs up on a version from one that is silent.
+        (ShareProtocol::Smb, Errno::EHOSTDOWN | Errno::ECONNABORTED | Errno::ECONNRESET) => (
+            ShareFaultKind::Away,
+            format!(
+                "{server} does not finish the SMB handshake: it is starting, or it does not offer SMB {}",
+                version.as_deref().unwrap_or("version 2.1 or later")
+            ),
+        ),
+        (ShareProtocol::Smb, Errno::EOPNOTSUPP) => (
             ShareFaultKind::Version,
             format!(
                 "{server} does not offer SMB {}: choose another with the option vers",

@@ -84,12 +84,11 @@ impl Volumes {
         let Some(address) = self.mounted_address(&share.name).await else {
             return Ok(true);
         };
-        if server::connect(&share.source, address).await.is_ok() {
+        let Err(silence) = server::connect(&share.source, address).await else {
             return Ok(true);
-        }
-        Ok(server::locate(&share.source)
-            .await?
-            .is_none_or(|found| found == address))
+        };
+        let found = server::locate(&share.source).await.map_err(|_| silence)?;
+        Ok(found.is_none_or(|found| found == address))
     }
 
     pub(super) async fn mounted_address(&self, name: &str) -> Option<IpAddr> {
