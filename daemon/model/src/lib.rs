@@ -113,6 +113,8 @@ pub use storage::gone_volume::GoneVolume;
 pub use storage::local_volume::*;
 pub use storage::replicated_volume::*;
 pub use storage::set_aside::*;
+pub use storage::share::*;
+pub use storage::share_source::*;
 pub use storage::volume_files::*;
 
 pub use backups::app_update::*;
@@ -120,6 +122,7 @@ pub use backups::backup_key;
 pub use backups::backup_place::BackupPlace;
 pub use backups::keep::Keep;
 pub use backups::rotten::{RottenFile, RottenFiles};
+pub use backups::share_location::ShareLocation;
 
 pub use backups::snapshot::*;
 
@@ -148,7 +151,7 @@ pub use monitoring::condition::{
 pub use monitoring::history::*;
 pub use monitoring::last_known::{KnownApp, LastKnown};
 pub use monitoring::notice::{Mention, MentionKind, Notice};
-pub use monitoring::{alert, board, usage, usage_history};
+pub use monitoring::{alert, board, ups, usage, usage_history};
 
 pub use formats::file::{FileKey, UnknownKind};
 pub use formats::list_reader::ListReader;

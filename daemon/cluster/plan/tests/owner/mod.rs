@@ -13,11 +13,13 @@ mod concurrent;
 pub mod home;
 mod jobs;
 mod memory;
+pub mod outage;
 mod room;
 mod undo;
 mod wrong_data;
 
 use crate::saved_folders::with_folder;
+use crate::saved_shares;
 use crate::simulated::{disks, effort, node_id, spec};
 use crate::system_updates::{publish, running_update};
 use controlapi::Request;
@@ -36,7 +38,7 @@ const STEPS_PER_SEED: usize = 10;
 
 type Step = fn(&mut Home, &mut StdRng);
 
-const STEPS: [(&str, Step); 28] = [
+const STEPS: [(&str, Step); 29] = [
     ("edit, and roll back", edit),
     ("rename a volume", rename),
     ("update", update),
@@ -48,6 +50,7 @@ const STEPS: [(&str, Step); 28] = [
     ("remove, and install again", reinstall),
     ("lose a board", lose_board),
     ("lose a card", lose_card),
+    ("run low on battery", outage::run_low),
     ("retire a board", boards::retire),
     ("replace a dead board", boards::replace_dead),
     ("rename a board", boards::rename),
@@ -101,6 +104,29 @@ fn an_owner_keeps_an_included_folder_whatever_the_order() {
     for seed in seeds(3) {
         let home = &mut with_folder(Home::new(seed, Some(2)), ::spec::INCLUDE_LABEL, "/mnt/srv/mail");
         take_steps(home, seed, &FOLDER_STEPS);
+    }
+}
+
+#[test]
+#[ignore = "long simulation"]
+fn an_owner_never_replaces_an_included_share_whatever_the_order() {
+    let steps: [(&str, Step); 11] = [
+        ("move the NAS", crate::shares::move_nas),
+        ("back up without the NAS", |home, _| {
+            saved_shares::back_up_without_nas(home)
+        }),
+        ("update", update),
+        ("update to a bad release", update_badly),
+        ("stop and start", stop_and_start),
+        ("move", move_app),
+        ("protect", protect),
+        ("retire a board", boards::retire),
+        ("back up, and restore", restore),
+        ("rehearse", rehearse),
+        ("lose all", lose_all),
+    ];
+    for seed in seeds(3) {
+        take_steps(&mut saved_shares::with_share(seed, true), seed, &steps);
     }
 }
 

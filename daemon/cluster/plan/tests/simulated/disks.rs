@@ -59,6 +59,10 @@ pub struct Disks {
     pub acknowledged: BTreeMap<String, u64>,
     /// The volumes to which no program writes.
     pub unwritten: BTreeSet<String>,
+    /// The volumes on servers that boards of an earlier release have created.
+    pub unshared: BTreeMap<Place, model::ShareSource>,
+    /// The fault that all boards have with all shares.
+    pub share_fault: Option<model::ShareFault>,
     /// The boards that have restarted to try settings, in order, with the operations.
     pub trials: Vec<(usize, OperationId)>,
     /// The last step that each board has performed of each operation.
@@ -102,7 +106,10 @@ pub fn is_unexpected(simulated: &SimulatedCluster, place: &Place) -> bool {
 }
 
 fn local_mounts(simulated: &SimulatedCluster, task: &Task) -> Vec<spec::DataMount> {
-    let is_local = |name: &str| simulated.view.volumes().all(|volume| volume.spec.name != name);
+    let is_local = |name: &str| {
+        simulated.view.volumes().all(|volume| volume.spec.name != name)
+            && simulated.view.share(name).is_none()
+    };
     let mounts = spec::data_mounts(task);
     mounts
         .filter(|mount| !mount.is_folder() && is_local(&mount.name))
@@ -430,7 +437,32 @@ fn report(simulated: &mut SimulatedCluster) {
             retired_marks: Some(simulated.disks.retired.get(&node.id).cloned().unwrap_or_default()),
             data_disks: BTreeSet::new(),
             disks_folder: Some(format!("/{}/disks", node.description.hostname)),
+            ..VolumeInventory::default()
         };
+        for ((_, name), source) in simulated
+            .disks
+            .unshared
+            .iter()
+            .filter(|((on, _), _)| *on == node.id)
+        {
+            inventory.volumes.entry(name.clone()).or_default().contents = Contents::Remote;
+            if simulated.view.share(name).is_none() {
+                inventory
+                    .unshared
+                    .insert(name.clone(), (source.clone(), model::Labels::new()));
+            }
+        }
+        if let Some(fault) = &simulated.disks.share_fault {
+            let names = simulated.view.shares().map(|share| share.name.clone());
+            inventory.share_faults = names.map(|name| (name, fault.clone())).collect();
+        }
+        for share in simulated.view.shares() {
+            let listed = InventoryEntry {
+                contents: Contents::Remote,
+                ..InventoryEntry::default()
+            };
+            inventory.volumes.entry(share.name.clone()).or_insert(listed);
+        }
         if let Some(at) = simulated.disks.anonymous.get(&node.id) {
             let entry = inventory.volumes.entry("0123abcd".to_owned()).or_default();
             (entry.is_anonymous, entry.created_at) = (true, Some(*at));
