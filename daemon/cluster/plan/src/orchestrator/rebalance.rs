@@ -132,7 +132,10 @@ fn go_on(draft: &mut Draft<'_>, service: &Service) {
         };
         let until = draft.deadline(mover.made_at(), start_limit(draft, service));
 
-        let is_stuck = until.is_none() || mover.node_id.is_none() && mover.status.err.is_some();
+        // A share's server that is away must not hold up a drain.
+        let lacks_share = mover.status.reason == Some(model::errdefs::Reason::WaitsForShare);
+        let is_stuck =
+            until.is_none() || lacks_share || mover.node_id.is_none() && mover.status.err.is_some();
         if planned::must_leave(draft, &old) && (far_enough || is_stuck) {
             draft.want(&old.id, TaskState::Shutdown);
             continue;
