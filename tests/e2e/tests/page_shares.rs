@@ -48,20 +48,17 @@ fn shares_hold_media_folders_and_warn_of_databases() -> Result<()> {
     contains(&plan, "shop_web keeps a database on the share folder_DATA.Media")?;
 
     // An app that writes to its library has a volume of its own, unless the owner names a share.
+    docker(lab.board(1), "pull -q nginx:1.10")?;
     docker(lab.board(1), "tag nginx:1.10 photoprism/photoprism:latest")?;
-    let plan = |option: &str| {
-        project
-            .app(&format!("install photoprism --dry-run {option} 2>&1 || true"))
-            .ok()
-    };
-    contains(&plan("")?, "photoprism_originals")?;
-    let on_share = plan("--env LIBRARY=folder_DATA.Media")?;
+    let plan = |option: &str| project.app(&format!("install photoprism --dry-run {option}"));
+    contains(&plan("").ok()?, "photoprism_originals")?;
+    let on_share = plan("--env LIBRARY=folder_DATA.Media").ok()?;
     ensure!(
         on_share.contains("folder_DATA.Media") && !on_share.contains("photoprism_originals"),
         "{on_share}"
     );
     contains(
-        &plan("--env LIBRARY=flims")?,
+        &plan("--env LIBRARY=flims").fails()?,
         "The volume flims is external, but the cluster does not have it",
     )
 }

@@ -81,7 +81,7 @@ pub struct Named {
 /// The options of both `add` and `set`.
 #[derive(Args)]
 pub struct Settings {
-    /// User of an SMB share, as NAME or DOMAIN\NAME. Without a user, boards sign in as a guest.
+    /// User of an SMB share, as NAME or DOMAIN\NAME; empty for a guest.
     #[arg(long)]
     user: Option<String>,
     /// Read the password from the first line of standard input.

@@ -127,6 +127,9 @@ pub(super) fn name(condition: &Condition) -> Notice {
         SubjectKind::Service => Notice::member(&subject.name),
         SubjectKind::App => Notice::app(&subject.name),
         SubjectKind::Volume if subject.name.starts_with('/') => format!("Folder {}", subject.name).into(),
+        SubjectKind::Volume if super::shares::is_about_shares(condition) => {
+            format!("Share {}", subject.name).into()
+        }
         SubjectKind::Volume => Notice::volume(&subject.name).with_noun("Volume"),
         SubjectKind::Backups => "The backup".into(),
         SubjectKind::Cluster => "The cluster".into(),

@@ -186,6 +186,13 @@ fn candidates(view: &View) -> Vec<Candidate<'_>> {
         }
     }
 
+    for share in view.shares() {
+        let (name, source) = (&share.name, &share.source);
+        let advice = format!("give its new address with bramble share set {name} --address ADDRESS");
+        for value in [&source.device, &source.options] {
+            add(&format!("the share {name}"), value, &advice);
+        }
+    }
     for service in view.services() {
         let redeploy = format!("deploy its file again with bramble app deploy {}", service.app());
         if let Some((registry, _)) = service.spec.image().split_once('/') {
@@ -204,6 +211,8 @@ fn candidates(view: &View) -> Vec<Candidate<'_>> {
                 .as_ref()
                 .and_then(|options| options.driver_config.as_ref());
             let name = mount.source.as_deref().unwrap_or_default();
+            // A share's own address counts, whatever the app's file still says.
+            let driver = driver.filter(|_| view.share(name).is_none());
             for value in driver
                 .iter()
                 .flat_map(|driver| &driver.options)
@@ -272,6 +281,9 @@ mod tests {
             json!({ "ID": "s", "Spec": { "Name": "web", "TaskTemplate": { "ContainerSpec": container } } });
         objects.create(serde_json::from_value::<Service>(service).unwrap());
 
+        let share = json!({ "Name": "films", "Source": { "Kind": "cifs", "Device": "//10.0.0.9/films" } });
+        objects.create(serde_json::from_value::<model::Share>(share).unwrap());
+
         ClusterView {
             view: View::default().apply(1, &objects).unwrap(),
             ..ClusterView::default()
@@ -286,7 +298,7 @@ mod tests {
         assert_eq!(
             names.join(", "),
             "the alert target hook, the registry of web, the setting dns_upstream, the setting trusted_proxies, \
-             the volume media"
+             the share films, the volume media"
         );
         assert!(
             found
