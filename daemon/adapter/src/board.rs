@@ -120,6 +120,15 @@ impl server::Backend for Adapter {
         Ok(())
     }
 
+    async fn try_ups(&self, request: &model::ups::UpsRequest) -> Result<model::ups::UpsAddress, Error> {
+        Box::pin(controllers::ups::try_ups(request)).await
+    }
+
+    fn last_ups_poll(&self, address: &str) -> Option<Result<model::ups::UpsReading, String>> {
+        let (polled, result) = self.backend.ups.borrow().clone()?;
+        (polled.to_string() == address).then_some(result)
+    }
+
     async fn test_alerts(&self, target: Option<&str>) -> Result<Vec<model::alert::TestResult>, Error> {
         self.backend.alerts.send_tests(target).await
     }

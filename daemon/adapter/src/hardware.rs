@@ -84,7 +84,19 @@ impl Hardware for Adapter {
     }
 
     async fn adopt_board(&self, id: &str, adoption: Adoption) -> Result<Adopted, Error> {
-        self.backend.adopter.adopt(id, adoption).await
+        let (name, by) = (adoption.name.clone(), server::roles::current_author());
+        let adopted = self.backend.adopter.adopt(id, adoption).await;
+
+        let message = match &adopted {
+            Ok(_) => "was adopted, and has got the join key",
+            Err(error) if error.reason() == Some(model::errdefs::Reason::InvalidSecret) => {
+                "was not adopted: the password or code was wrong"
+            }
+            Err(_) => return adopted,
+        };
+        let entry = model::HistoryEntry::event(model::Timestamp::now(), "board", &name, "adoption", message);
+        self.backend.history.add(model::HistoryEntry { by, ..entry });
+        adopted
     }
 
     fn own_code(&self) -> Option<String> {

@@ -47,6 +47,10 @@ impl server::backend::volumes::Volumes for Adapter {
         self.backend.volumes.on_disk(|volumes| volumes.create(new)).await
     }
 
+    async fn try_share(&self, source: model::ShareSource) -> model::ShareTrial {
+        self.backend.runtime.volumes().try_share(source).await
+    }
+
     async fn remove(&self, name: &str, force: bool) -> Result<(), Error> {
         let name = name.to_owned();
         self.backend

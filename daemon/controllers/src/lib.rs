@@ -5,6 +5,7 @@
 //! | [`upkeep`], [`loops`] | the loops that run without a request, and what wakes them |
 //! | `alerts`, `conditions` | collect what is wrong, and tell the owner, with a leader or without |
 //! | [`adoption`] | asks a cluster to adopt this board, and adopts other boards |
+//! | [`ups`] | watches the cluster's UPS, and stops the board's tasks for a low battery |
 //! | `operations` | performs the steps that the leader's plan names |
 //! | `transfers`, `backups` | the steps that move volumes, and those that save and restore them |
 //! | `room` | frees room on the board's disks, for those steps and for running programs |
@@ -30,6 +31,7 @@ mod own_board;
 mod room;
 mod transfers;
 pub mod upkeep;
+pub mod ups;
 mod volume_users;
 
 pub use access::{ClusterAccess, NOT_A_MANAGER, NoManager, VolumeAccess, updates};
@@ -100,6 +102,8 @@ pub struct Backend {
     disk_conflicts: watch::Sender<Vec<(String, String)>>,
     /// Written by the task that feeds the hardware watchdog.
     pub watchdog: watch::Sender<model::WatchdogStatus>,
+    /// This board's last poll of the cluster's UPS.
+    pub ups: watch::Sender<Option<ups::LastPoll>>,
     /// When the LED stops blinking to identify this board.
     pub blinking: watch::Sender<Option<Instant>>,
 
@@ -158,7 +162,7 @@ impl Backend {
 
         // Steps, clients' jobs and a cluster's restore all compete for the same slot.
         let slot = BackupSlot::default();
-        let places = backups::Places::new(cluster.clone(), config.api.clone());
+        let places = backups::Places::new(cluster.clone(), config.api.clone(), runtime.volumes().clone());
         let cluster_restore =
             ClusterRestore::new(cluster.clone(), places.clone(), volumes.clone(), slot.clone());
         let backups = Backups::new(
@@ -213,6 +217,7 @@ impl Backend {
             cluster_events: Arc::new(EventLog::with_limit(MAX_EVENTS)),
             disk_conflicts: watch::Sender::default(),
             watchdog: watch::Sender::default(),
+            ups: watch::Sender::default(),
             blinking: watch::Sender::default(),
             image_cleanup: config.image_cleanup,
             fallback_dns: config.fallback_dns.clone(),

@@ -26,6 +26,8 @@ pub enum Input {
     AlertFallback,
     /// The leader's SSH keys and time servers for this board.
     BoardSettings,
+    /// The worker that has the node's tasks.
+    Worker,
     /// The board's disks.
     Disks,
     /// The disks' volumes have been linked.
@@ -36,6 +38,8 @@ pub enum Input {
     UnexpectedVolumes,
     /// The files that are set aside.
     SetAside,
+    /// The cluster's shares, and those that are in use.
+    Shares,
     /// The containers that hang.
     HungContainers,
     /// The fault of containerd, and the images that are damaged.
@@ -154,6 +158,7 @@ fn subscribe(backend: &Backend, manager: Option<&Manager>, inputs: &[Input]) -> 
             Input::BoardSettings => changes_of(node.session_state.clone(), |session| {
                 session.board_settings.clone()
             }),
+            Input::Worker => changes(node.tasks.clone()),
             Input::Disks => changes(backend.disks.changes()),
             Input::DiskLinks => changes(backend.disk_conflicts.subscribe()),
             Input::LeftVolumes => {
@@ -177,6 +182,7 @@ fn subscribe(backend: &Backend, manager: Option<&Manager>, inputs: &[Input]) -> 
                 };
                 stream::unfold(backend.runtime.volumes().clone(), changed).boxed()
             }
+            Input::Shares => changes(backend.runtime.volumes().share_changes()),
             Input::HungContainers => changes(backend.runtime.hung()),
             Input::EngineFaults => {
                 let runtime = &backend.runtime;

@@ -23,6 +23,7 @@ pub mod remote;
 pub mod reset_devices;
 pub mod room;
 pub mod route_names;
+pub mod shares;
 pub mod sign_in;
 pub mod time_zone;
 pub mod usage_history;

@@ -86,6 +86,18 @@ impl Mounts {
         there.last().map(|mount| mount.kind)
     }
 
+    /// The value of an option of the uppermost file system that is mounted exactly there.
+    pub fn option_at(&self, place: &Path, key: &str) -> Option<&str> {
+        let place = escaped(place);
+        let mut options = self
+            .all()
+            .filter(|mount| mount.place == place)
+            .last()?
+            .options
+            .split(',');
+        options.find_map(|option| option.strip_prefix(key)?.strip_prefix('='))
+    }
+
     /// True if a file system is mounted exactly there, and takes writes. Since Linux 6.15, ext4 stays `rw` after an error, and adds an option.
     pub fn is_writable(&self, place: &Path) -> bool {
         let place = escaped(place);

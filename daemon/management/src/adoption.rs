@@ -94,6 +94,21 @@ pub fn next_in_series<'a>(members: &[&'a str]) -> (&'a str, usize) {
     (stem, highest.max(members.len()).saturating_add(1))
 }
 
+/// Checks the name for a board that is to be adopted.
+///
+/// # Errors
+/// If the name is invalid or taken.
+pub fn check_name(name: &str, nodes: &[model::Node]) -> Result<(), model::errdefs::Error> {
+    let mistake = if !model::is_board_name(name) {
+        "a board's name has 1 to 63 letters, digits and hyphens, and no hyphen at its ends".to_owned()
+    } else if is_name_taken(name, nodes) {
+        format!("the cluster has a board {name} already: choose another name")
+    } else {
+        return Ok(());
+    };
+    Err(model::errdefs::Error::Invalid(mistake).because(model::errdefs::Reason::InvalidName))
+}
+
 /// True if a working board has this name. The name of a board that is down is right for its new card.
 pub fn is_name_taken(name: &str, nodes: &[model::Node]) -> bool {
     let mut working = nodes

@@ -55,6 +55,10 @@ pub enum ConsequenceKind {
     BackupScope,
     /// A service is bound to a board that is not in the cluster.
     AbsentBoard,
+    /// Volume options change a share, or don't fit the volume that has their name.
+    ShareOptions,
+    /// A database has its files on a share.
+    DatabaseOnShare,
     /// A kind of a later release.
     #[default]
     #[serde(other)]

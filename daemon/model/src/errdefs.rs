@@ -120,6 +120,8 @@ pub enum Reason {
     WaitsForData,
     /// The task's board is setting up a network of the task.
     WaitsForNetwork,
+    /// A share of the task can't be mounted now.
+    WaitsForShare,
     /// The task's image is being downloaded. The task's error is the progress.
     Pulling,
     /// A task of the update failed.

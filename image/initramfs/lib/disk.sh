@@ -11,6 +11,8 @@ load_modules() {
 
 load_drivers() {
     find /sys/devices -name modalias -exec cat {} + 2>/dev/null | sort -u | xargs -r modprobe -a -q -b 2>/dev/null
+    # Most devices have no driver, which is no failure.
+    return 0
 }
 
 # id_of DISK: its MBR's id as eight hex digits, as `sfdisk` shows it without 0x.

@@ -45,6 +45,7 @@ await_new_disk() {
         sleep 0.5
         load_drivers
     done
+    return 0
 }
 
 # The root has the programs for this.

@@ -140,6 +140,10 @@ fn only_unused_boards_are_adopted_and_only_with_their_own_proof() -> Result<()> 
     lab.start_all()?;
     are_asking(lab, home, &["board-2", "board-3", "board-4"])?;
 
+    // These give the blank board a store, and it must go on asking.
+    bramble(blank, &["operation", "ls"]).ok()?;
+    docker(blank, "network ls")?;
+
     lab.part("a board with data stops asking", || {
         docker(used, "volume create photos")?;
         are_asking(lab, home, &["board-2", "board-3"])?;

@@ -108,7 +108,8 @@ fn has_logins(nut: &Nut<'_>, count: usize) -> Result<()> {
 /// Waits until the cluster has exactly one condition about its UPS, with this text.
 fn is_told(lab: &Lab, text: &str) -> Result<()> {
     must_become("the condition", TIMEOUT, || {
-        let all: Vec<Value> = lab.board(1).api("GET", "/bramble/conditions", None)?.json()?;
+        let all: Vec<Value> =
+            serde_json::from_value(lab.board(1).api("GET", "/bramble/conditions", None)?.json()?)?;
         let is_of_ups = |one: &&Value| one["Kind"] == "on-battery" || one["Kind"] == "ups-unwatched";
         let [only] = all.iter().filter(is_of_ups).collect::<Vec<_>>()[..] else {
             anyhow::bail!("{all:?}");
@@ -219,7 +220,8 @@ fn a_board_without_a_leader_stops_and_starts_its_apps() -> Result<()> {
     watch(lab, nut)?;
     let runs = |runs: bool| {
         lab.wait_for("the worker's container", TIMEOUT, || {
-            let listed: Vec<Value> = worker.api("GET", "/containers/json", None)?.json()?;
+            let listed: Vec<Value> =
+                serde_json::from_value(worker.api("GET", "/containers/json", None)?.json()?)?;
             Ok((listed.is_empty() != runs).then_some(()))
         })
     };
@@ -284,8 +286,12 @@ fn mistakes_are_named_by_the_command_and_on_the_page() -> Result<()> {
     browser.sees("on mains power, 80% charged")?;
 
     nut.set("OB LB")?;
+    browser.sees("so the apps are stopped")?;
+    nut.set("OL LB")?;
     browser.sees("Start the apps now")?;
     page::inspect(browser, "settings-ups")?;
+    browser.click("[value=resume]")?;
+    browser.until("!document.querySelector('[value=resume]')")?;
     page::has_no_complaints(browser)?;
 
     bramble(board, &["ups", "rm"]).ok()?;

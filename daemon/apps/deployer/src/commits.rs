@@ -87,7 +87,7 @@ pub async fn follow(manager: Manager, mut inputs: Inputs, api: ApiClient, run_di
         // A follower keeps its timer: no change of the store need come when it becomes the leader.
         let mut linked = git_links::polled(&manager.store().view());
         let pause = (!linked.is_empty()).then_some(MAX_PAUSE);
-        if !manager.leads() {
+        if !manager.leads() || pause.is_some() && manager.seen().reports.is_on_battery() {
             linked.clear();
         }
 

@@ -16,7 +16,7 @@ use controllers::upkeep::{
     leaderless_alerts, leftover_volumes, memory_pressure, moved_volumes, name_servers, operations, records,
     releases, remote, room, route_names, sign_in, time_zone, usage_history,
 };
-use controllers::upkeep::{clock, reset_devices};
+use controllers::upkeep::{clock, reset_devices, shares};
 use dataplane::Network;
 use deployer::{commits, newer_files};
 use discovery::Discovery;
@@ -97,6 +97,7 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_board("name servers",                &[Seconds(10)],               name_servers::follow);
     loops.on_board("wish to be adopted",          &[NodeState, Seconds(2)],     adoption::follow);
     loops.on_board("settings of the board",       &[BoardSettings],             board_settings::follow);
+    loops.on_board("UPS",                         &[Membership, Worker],        controllers::ups::follow);
     loops.on_board("time zone",                   &[Membership],                time_zone::follow);
     loops.on_board("clock",                       &[ClockAdvice],               clock::follow);
     loops.on_board("devices that were reset",     &[GivenDevices],              reset_devices::follow);
@@ -107,6 +108,8 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_board("containers without data",     &[Disks, DiskLinks, UnexpectedVolumes], held_containers::follow);
     loops.on_board("unknown disks",               &[Disks],                     data_disks::recognize);
     loops.on_board("moved disks",                 &[Disks],                     data_disks::forget_moved);
+    loops.on_board("folders of shares",           &[Shares],                    shares::update_copies);
+    loops.on_board("shares in use",               &[Shares],                    shares::watch);
     loops.on_board("volumes that wait",           &[Session, NodeState],        held_volumes::release);
     loops.on_board("volumes of removed tasks",    &[LeftVolumes],               leftover_volumes::follow);
     loops.on_board("files that are set aside",    &[SetAside],                  room::follow_set_aside);

@@ -265,6 +265,7 @@ const ROUTES: &[[&str; 4]] = &[
     ["admin", "POST /act/{kind}", "/act/storage", "act=prune"],
     ["admin", "POST /act/{kind}", "/act/backups", "act=run"],
     ["admin", "POST /act/{kind}", "/act/backups", "act=download"],
+    ["admin", "POST /act/{kind}", "/act/ups", "act=remove"],
     ["admin", "POST /act/{kind}", "/act/alerts", "act=test&name=a"],
     [
         "deploy",

@@ -88,6 +88,8 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
         let wait = tasks.iter().find_map(|task| start_wait(state, task, now));
         if running.is_empty() && is_half_restored(state, service) {
             (level, text) = (Level::Bad, "half restored".to_owned());
+        } else if running.is_empty() && state.conditions.iter().any(is_low_battery) {
+            (level, text) = (Level::Quiet, "waits for power".to_owned());
         } else if let Some(failure) = last_failure(state, &tasks, now) {
             (level, remedy) = (Level::Bad, Some(failure.remedy));
             notes.push(state.names.say(&failure.notice));
@@ -140,6 +142,10 @@ fn is_held(state: &ClusterState, service: &Service) -> bool {
             && (one.change().is_some_and(|change| change.app == service.app())
                 || one.updated_services().any(|id| *id == service.id))
     })
+}
+
+fn is_low_battery(condition: &model::Condition) -> bool {
+    condition.kind == model::ConditionKind::OnBattery && condition.severity == model::Severity::Critical
 }
 
 fn is_half_restored(state: &ClusterState, service: &Service) -> bool {

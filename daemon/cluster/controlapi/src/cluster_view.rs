@@ -65,6 +65,11 @@ impl ClusterView {
         {
             container.pid = 0;
         }
+        if self.reports.is_stopped_for_power(&shown) {
+            let status = &mut Arc::make_mut(&mut shown).status;
+            (status.state, status.message) =
+                (TaskState::Starting, "stopped until the power is back".to_owned());
+        }
         if let Some(operation) = self.interrupting(&shown) {
             let status = &mut Arc::make_mut(&mut shown).status;
             (status.state, status.message) = (

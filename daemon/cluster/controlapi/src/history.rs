@@ -42,14 +42,27 @@ pub fn between(
     let reported = state::changed(&before.reports.tasks, &after.reports.tasks);
     let mut tasks: BTreeSet<TaskId> = reported.map(|(id, ..)| id.clone()).collect();
     for key in after.view.changed_since(&before.view) {
+        let by = authors
+            .iter()
+            .find(|(known, _)| *known == key)
+            .map(|(_, author)| author.clone());
+        let entry = |object, name, message| HistoryEntry {
+            by: by.clone(),
+            ..HistoryEntry::event(after.now, object, name, "update", message)
+        };
         match key {
+            Key::BoardSettings(_) => {
+                let changes = crate::board_settings::live_changes(&before.view, &after.view);
+                entries.extend(changes.into_iter().map(|message| entry("cluster", "", message)));
+            }
+            Key::Share(ref name) => entries
+                .extend(change_of_share(before, after, name).map(|message| entry("volume", name, message))),
             Key::Task(id) => drop(tasks.insert(id)),
             Key::Operation(ref id) => {
-                let by = authors
-                    .iter()
-                    .find(|(known, _)| *known == key)
-                    .map(|(_, author)| author.clone());
-                entries.extend(of_operation(before, after, id).map(|entry| HistoryEntry { by, ..entry }));
+                entries.extend(of_operation(before, after, id).map(|entry| HistoryEntry {
+                    by: by.clone(),
+                    ..entry
+                }));
             }
             _ => {}
         }
@@ -122,6 +135,17 @@ fn changes_of_credentials(old: &ClusterSpec, new: &ClusterSpec) -> Vec<String> {
         changes.extend(apps.map(|app| format!("a token for {app} was {verb}")));
     }
     changes
+}
+
+fn change_of_share(before: &ClusterView, after: &ClusterView, name: &str) -> Option<String> {
+    Some(match (before.view.share(name), after.view.share(name)) {
+        (None, Some(new)) => format!("added as the share {}", new.source.address()),
+        (Some(old), Some(new)) if old.revision != new.revision => {
+            format!("changed: the share is {}", new.source.address())
+        }
+        (Some(old), None) => format!("removed: its files stay at {}", old.source.address()),
+        _ => return None,
+    })
 }
 
 fn is_public(spec: Option<&ServiceSpec>) -> bool {

@@ -24,6 +24,7 @@
 //! standby, takeover                                          the worker that copies the only manager's store; what it can go on with
 //! conditions                                                 what is wrong with boards, services, volumes and backups
 //! alerts                                                     which conditions are sent to the owner, when, and in what words
+//! ups                                                        the cluster's UPS; when a board stops its apps for it
 //! image_names                                                names that users give to images
 //! node_images                                                images that a node keeps for its services
 //! adoption                                                   containers and networks that a board has and the store has not
@@ -76,6 +77,7 @@ pub mod secrets_configs;
 mod service_names;
 pub mod services;
 mod settings;
+pub mod shares;
 pub mod single_node;
 pub mod size_limits;
 pub mod standalone;
@@ -83,6 +85,7 @@ pub mod standby;
 pub mod subnets;
 pub mod takeover;
 mod trusted_proxies;
+pub mod ups;
 mod version_retention;
 mod versions;
 pub mod volumes;

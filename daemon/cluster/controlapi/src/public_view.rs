@@ -115,6 +115,29 @@ impl PublicView {
         redacted.collect()
     }
 
+    /// All shares, without their passwords.
+    pub fn shares(&self) -> Vec<management::ShareStatus> {
+        let all = self.0.view.shares();
+        all.map(|share| self.share_status(&share.name, &share.source))
+            .collect()
+    }
+
+    /// The same for a share, if it had this source.
+    pub fn share_status(&self, name: &str, source: &model::ShareSource) -> management::ShareStatus {
+        crate::shares::status(&self.0, name, source)
+    }
+
+    /// A share's source, with its password.
+    pub fn reveal_share(&self, name: &str) -> Option<model::ShareSource> {
+        self.0.view.share(name).map(|share| share.source.clone())
+    }
+
+    /// True if all managers can store shares.
+    pub fn stores_shares(&self) -> bool {
+        crate::single_node::is_swarm(&self.0.view)
+            && self.0.view.manager_before(state::Format::Facts).is_none()
+    }
+
     /// All operations with their progress, oldest first.
     pub fn operations(&self) -> Vec<Operation> {
         let mut all = self.0.operations();
@@ -236,6 +259,11 @@ impl PublicView {
     /// The alerts and their targets, without URLs and logins.
     pub fn alerts(&self) -> model::alert::AlertStatus {
         crate::alerts::status(&self.0.view)
+    }
+
+    /// The UPS that the boards watch, without its reading.
+    pub fn ups(&self) -> model::ups::UpsStatus {
+        crate::ups::status(&self.0)
     }
 
     /// The join tokens.

@@ -108,6 +108,8 @@ pub enum Request {
     MoveVolume(VolumeId, String),
     /// Removes an unused replicated volume.
     RemoveVolume(VolumeId),
+    /// Changes the share with this name.
+    Share(String, crate::shares::ShareChange),
     /// Starts an operation.
     CreateOperation(OperationId, Box<OperationSpec>),
     /// Rolls an operation back.
@@ -122,6 +124,8 @@ pub enum Request {
     ImageNames(NodeId, NameChange),
     /// Changes the certificates of routes, or their sources.
     Https(HttpsChange),
+    /// Changes the UPS that the boards watch.
+    Ups(crate::ups::UpsChange),
     /// Changes the settings or the log of alerts.
     Alerts(AlertChange),
     /// Changes the devices, or records their contacts or the public address.
@@ -270,12 +274,14 @@ impl Request {
             Self::MoveVolume(id, board) => volumes::move_to(view, reports, &id, &board, now, rng),
             Self::RemoveVolume(id) => volumes::remove(view, reports, &id),
             Self::CreateOperation(id, spec) => operations::create(view, reports, (&id, &*spec), now, rng),
+            Self::Share(name, change) => change.decide(view, &name, now),
             Self::CancelOperation(id) => operations::cancel(view, &id, now),
             Self::UseCopy(name, node) => local_volumes::use_copy(view, reports, &name, &node, now),
             Self::StartEmpty(name) => local_volumes::start_empty(view, reports, &name, now),
             Self::RecallApp(saved) => saved.recall(view, now),
             Self::ImageNames(node, change) => image_names::change(view, &node, &change, now),
             Self::Https(change) => change.decide(view, now),
+            Self::Ups(change) => change.decide(view, now, rng),
             Self::Alerts(change) => change.decide(view, now),
             Self::Remote(change) => change.decide(view, now, rng),
             Self::BoardSettings(id, change) => {
@@ -302,7 +308,9 @@ impl Request {
             | Self::SetRegistryLogin(..)
             | Self::Config(_, Edit::Create(_) | Edit::Update(..), _)
             | Self::CreateVolume(..)
+            | Self::Share(..)
             | Self::Https(_)
+            | Self::Ups(_)
             | Self::Alerts(_)
             | Self::Remote(_)
             | Self::BoardSettings(..)

@@ -9,6 +9,7 @@
 //!
 //! ```text
 //! local volumes  which boards have the data of which programs
+//! shares         volumes on servers, from the options of mounts and of the boards' volumes
 //! operations     the next step of each; moves for volumes whose service has to leave its board; updates of apps; backups and rehearsals
 //! apps           an object for each app that has a version, with its images and outcomes
 //! allocator      ports for services that publish some; subnets, VXLAN numbers and addresses in networks
@@ -45,6 +46,7 @@ mod new_task;
 mod operations;
 mod orchestrator;
 mod platforms;
+mod power;
 mod previous_release;
 mod quorum;
 mod relief;
@@ -52,6 +54,7 @@ pub mod restores;
 pub mod review;
 mod scheduler;
 mod shared_networks;
+pub mod shares;
 pub mod sleep;
 mod slots;
 mod task_reaper;
@@ -76,6 +79,7 @@ pub use operations::{
 };
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;
+pub use power::Power;
 pub use relief::relief_proposal;
 pub use scheduler::{app_fit, move_obstacle};
 
@@ -112,6 +116,7 @@ fn apply_rules(draft: &mut Draft<'_>) {
     if draft.is_due(&Subject::Volumes) {
         draft.turn_of(Planner::Volumes);
         local_volumes::apply(draft);
+        shares::apply(draft);
         mark_records::apply(draft);
         let observed = draft.edits();
         draft.turn_of(Planner::Operations);

@@ -1,8 +1,9 @@
 //! Backups and restores as operations, with the test in the part of the boards.
 
 use crate::owner::home::{Home, rehearsal};
+use crate::owner::outage;
 use crate::simulated::{SimulatedCluster, node_id, spec};
-use bramble_plan::{StepReport, check_operation};
+use bramble_plan::{Power, StepReport, check_operation};
 use jiff::SignedDuration;
 use management::places::HeldSnapshots;
 use management::*;
@@ -250,6 +251,28 @@ fn a_failed_scheduled_backup_is_retried_twice_with_backoff() {
     start(&mut simulated, OperationSpec::Backup(Backup::default())).unwrap();
     perform(&mut simulated, saves);
     assert_eq!(label(&simulated, FAILED), None);
+}
+
+#[test]
+fn a_scheduled_backup_waits_for_mains_power_and_yields_to_a_low_battery() {
+    let mut simulated = cluster(&[(SCHEDULE.label, "CRON_TZ=UTC 0 9 * * *")]);
+    outage::set_ups(&mut simulated);
+    outage::report(&mut simulated, Power::Battery);
+    simulated.pass(SignedDuration::from_mins(90));
+
+    // A new leader has yet to hear of the outage.
+    simulated.new_leader();
+    outage::report(&mut simulated, Power::Mains);
+    assert_eq!(open(&simulated), None);
+    simulated.pass(SignedDuration::from_secs(31));
+    let has_step = |simulated: &SimulatedCluster| open(simulated).unwrap().status.admitted_step().is_some();
+    assert!(has_step(&simulated));
+
+    outage::report(&mut simulated, Power::Low);
+    assert!(!has_step(&simulated));
+    outage::report(&mut simulated, Power::Mains);
+    perform(&mut simulated, saves);
+    assert!(volume(&simulated).last_backup.is_some());
 }
 
 #[test]

@@ -26,7 +26,11 @@ pub fn with_share(seed: u64, is_included: bool) -> Home {
     home.simulated.commit(Transaction::new().create(share));
 
     for name in SERVICES {
-        spec::change(&mut home.simulated, name, &["label:bramble.update.backup=volumes"]);
+        spec::change(
+            &mut home.simulated,
+            name,
+            &["label:bramble.update.backup=volumes"],
+        );
     }
     let mut words = vec!["mount=films"];
     words.extend(is_included.then_some("include=/mnt/films"));

@@ -31,7 +31,7 @@ pub enum Format {
     Apps = 10,
     /// Adds incomplete operations, the removal of an app, staged and unfinished restores of apps, restores of folders, app stores, and apps that sleep.
     Claims = 11,
-    /// Adds tried releases, the status of places of backups, records of marks, operations on boards, the boards' settings, lost volumes that return together, and apps that continue from an earlier moment.
+    /// Adds tried releases, the status of places of backups, records of marks, operations on boards, the boards' settings, shares, lost volumes that return together, and apps that continue from an earlier moment.
     Facts = 12,
 }
 

@@ -8,6 +8,7 @@ use imbl::OrdMap;
 use management::places::PlaceRecord;
 use management::rollout::TriedRelease;
 use management::{App, Operation};
+use model::Share;
 use model::alert::Alerting;
 use model::board_settings::BoardSettings;
 use model::https::{Certificate, HttpsSettings};
@@ -297,4 +298,5 @@ kinds! {
     PlaceRecord(PlaceRecord): secret: SecretId as SecretId, place_record, place_records, "status of a place of backups", Facts;
     MarkRecord(MarkRecord): name: String as str, mark_record, mark_records, "record of a mark", Facts;
     BoardSettings(BoardSettings): id: String as str, board_settings, all_board_settings, "set of settings of boards", Facts;
+    Share(Share): name: String as str, share, shares, "share", Facts;
 }

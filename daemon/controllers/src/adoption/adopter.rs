@@ -92,7 +92,7 @@ impl Adopter {
     /// If the name or the secret is wrong, the cluster has no join key, or the board does not answer.
     pub async fn adopt(&self, id: &str, adoption: Adoption) -> Result<Adopted, Error> {
         let nodes: Vec<model::Node> = self.api_client.get("/nodes").await?;
-        check_name(&adoption.name, &nodes)?;
+        management::adoption::check_name(&adoption.name, &nodes)?;
         let settings = self.settings(&adoption.name).await?;
 
         // A board closes a stranger's connection after 30 seconds, so the slow hash is made between two connections.
@@ -191,7 +191,10 @@ impl Adopter {
         let mut client = AdoptionClient::new(dialed.channel.clone()).max_decoding_message_size(MAX_REPLY);
         let greeting = answer(arrival, client.greet(GreetCall {})).await?;
         if greeting.board != arrival.id {
-            return Err(refusal(arrival, "another board has its address now"));
+            return Err(refusal(
+                arrival,
+                "another card or board has its address now: try again in a few minutes, when the list has caught up",
+            ));
         }
         Ok(Visit {
             arrival: arrival.clone(),
@@ -228,17 +231,6 @@ impl Visit {
         };
         Ok(answer(&self.arrival, self.client.adopt(call)).await?.version)
     }
-}
-
-fn check_name(name: &str, nodes: &[model::Node]) -> Result<(), Error> {
-    let mistake = if !model::is_board_name(name) {
-        "a board's name has 1 to 63 letters, digits and hyphens, and no hyphen at its ends".to_owned()
-    } else if management::adoption::is_name_taken(name, nodes) {
-        format!("the cluster has a board {name} already: choose another name")
-    } else {
-        return Ok(());
-    };
-    Err(Error::Invalid(mistake).because(Reason::InvalidName))
 }
 
 async fn answer<T>(

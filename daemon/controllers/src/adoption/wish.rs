@@ -19,7 +19,7 @@ pub(super) enum Wish {
 /// What the wish depends on.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Situation {
-    /// The owner has decided by a command: the board has left, is standalone or locked, or was joined by hand.
+    /// The owner has decided by a command: the board has left, is locked, or was joined by hand.
     Decided,
     /// Its card names no cluster.
     Untouched,
@@ -39,19 +39,21 @@ impl Situation {
     pub(super) fn of(node: &Node) -> Self {
         let (state, saved) = (*node.state.borrow(), node.membership.borrow().clone());
         match state {
-            _ if saved.left || saved.standalone => Self::Decided,
+            _ if saved.left => Self::Decided,
+            // A mere look at its networks or operations gives a board a store of its own.
+            _ if saved.standalone => Self::of_manager(node, true),
             _ if saved.member && !saved.is_manager() => Self::Worker,
             LocalNodeState::Inactive if !node.config.forms() => Self::Untouched,
             LocalNodeState::Inactive => Self::Searching { refused_seconds: 0 },
             LocalNodeState::Pending => Self::Searching {
                 refused_seconds: refused_seconds(node),
             },
-            LocalNodeState::Active if saved.by_card() => Self::of_manager(node),
+            LocalNodeState::Active if saved.by_card() => Self::of_manager(node, false),
             LocalNodeState::Active | LocalNodeState::Locked | LocalNodeState::Standalone => Self::Decided,
         }
     }
 
-    fn of_manager(node: &Node) -> Self {
+    fn of_manager(node: &Node, is_standalone: bool) -> Self {
         let Some(store) = node.store() else {
             return Self::Searching { refused_seconds: 0 };
         };
@@ -59,7 +61,11 @@ impl Situation {
         Self::Manager {
             nodes: view.nodes().count(),
             leads,
-            is_unused: single_node::is_unused(&view),
+            is_unused: if is_standalone {
+                single_node::is_empty(&view)
+            } else {
+                single_node::is_unused(&view)
+            },
         }
     }
 

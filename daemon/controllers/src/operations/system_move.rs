@@ -42,8 +42,11 @@ impl SystemMove<'_> {
             .into_iter()
             .find(|disk| disk.is_called(id) && disk.device.is_some());
         let board = &self.node.config.hostname;
-        let disk =
+        let mut disk =
             disk.ok_or_else(|| Error::NotFound(format!("{board} has no disk {id:?}: see bramble disk ls")))?;
+        for partition in &disk.readable {
+            disk.contents.extend(self.disks.name_files(partition).await);
+        }
 
         let installer = self.node.installer.clone();
         let planned = run_blocking(move || system_move::plan(&installer, disk));

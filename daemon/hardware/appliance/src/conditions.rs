@@ -58,6 +58,8 @@ pub enum Source {
     Gateway,
     /// The containers' memory.
     Memory,
+    /// The UPS.
+    Ups,
     /// Containers that hang.
     Hangs,
     /// The card's systems, and what the state folder keeps.

@@ -179,6 +179,16 @@ routes! {
 
     // === Storage ===
 
+    /// All shares, by name.
+    View GET "/bramble/shares" shares() -> Vec<crate::ShareStatus>;
+    /// Adds a share, if every board that answers can mount it. With `force`, also if not.
+    Admin POST "/bramble/shares/{name}" add_share(name; force: bool) with (model::ShareWish) -> crate::ShareReport;
+    /// Changes a share, on the same terms. The containers that use it restart.
+    Admin PUT "/bramble/shares/{name}" change_share(name; force: bool) with (model::ShareWish) -> crate::ShareReport;
+    /// Tries a share from every board.
+    Admin POST "/bramble/shares/{name}/trial" try_share(name) -> crate::ShareReport;
+    /// Removes a share that nothing uses. Its files stay on the server.
+    Admin DELETE "/bramble/shares/{name}" remove_share(name) -> ();
     /// Which boards have which local volumes and folders.
     View GET "/bramble/local-volumes" local_volumes() -> Vec<LocalVolume>;
     /// Makes a node's copy of a local volume the valid one.
@@ -287,6 +297,14 @@ routes! {
     Admin PUT "/bramble/alerts/ping" set_ping() with (AlertPing) -> ();
     /// Ends the ping.
     Admin DELETE "/bramble/alerts/ping" stop_ping() -> ();
+    /// The UPS that the boards watch, and what it reports now.
+    View GET "/bramble/ups" ups() -> model::ups::UpsStatus;
+    /// Tries a NUT server, and has the boards watch its UPS.
+    Admin PUT "/bramble/ups" set_ups() with (model::ups::UpsRequest) -> ();
+    /// Ends the watch. Apps that were stopped for a low battery start again.
+    Admin DELETE "/bramble/ups" remove_ups() -> ();
+    /// Starts the apps that were stopped for a low battery, without waiting for the NUT server.
+    Admin POST "/bramble/ups/resume" resume_after_outage() -> ();
     /// Adds or replaces the cluster's login to a registry.
     Deploy PUT "/bramble/logins/{registry}" set_login(registry) with (RegistryLogin) -> ();
 

@@ -105,7 +105,7 @@ impl OperationStatus {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Waiting {
-    /// The operation that is in the way; absent if a board is away.
+    /// The operation that is in the way; absent if a board is away. An operation that yields to a low battery names itself.
     pub operation: Option<OperationId>,
     /// The reason for people: `waiting for board-2, which does not answer`.
     pub message: String,

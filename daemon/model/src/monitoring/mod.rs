@@ -7,5 +7,6 @@ pub(crate) mod condition;
 pub(crate) mod history;
 pub(crate) mod last_known;
 pub(crate) mod notice;
+pub mod ups;
 pub mod usage;
 pub mod usage_history;

@@ -19,8 +19,10 @@ use crate::errdefs::Error;
 use crate::household::ChosenApps;
 use crate::route::AddressList;
 use crate::sign_in::{SignedOut, Tokens};
+use crate::ups::UpsAddress;
 use crate::{
-    AccessRole, AppUpdateMode, ClusterSpec, FloatingSetting, Labels, SecretSpec, TrustedWorkers, VolumeDriver,
+    AccessRole, AppUpdateMode, ClusterSpec, FloatingSetting, Labels, SecretSpec, Timestamp, TrustedWorkers,
+    VolumeDriver,
 };
 use std::marker::PhantomData;
 use std::net::Ipv4Addr;
@@ -73,6 +75,10 @@ table! {
     TRUSTED_PROXIES: AddressList = "bramble.trusted_proxies", Users;
     /// The time zone of all boards, in place of their cards'.
     TIME_ZONE: TimeZoneName = "bramble.timezone", Boards;
+    /// The UPS that all boards watch, at its NUT server.
+    UPS: UpsAddress = "bramble.ups", Boards;
+    /// When a user last told the boards that the power is back.
+    UPS_RESUMED: Timestamp = "bramble.ups.resumed", Boards;
     /// The reaction to a new release of the system.
     RELEASES: AppUpdateMode = "bramble.releases", Users;
     /// The times at which an automatic system update may begin.

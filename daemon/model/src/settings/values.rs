@@ -3,6 +3,7 @@
 use crate::household::ChosenApps;
 use crate::route::AddressList;
 use crate::sign_in::{SignedOut, Tokens};
+use crate::ups::UpsAddress;
 use crate::{AppUpdateMode, FloatingSetting, Timestamp, TrustedWorkers, VolumeDriver};
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -48,10 +49,15 @@ values! {
     Tokens: "a list as bramble token writes it", Tokens::from_label;
     SignedOut: "a list of sessions as the boards write it", SignedOut::from_label;
     TimeZoneName: "a time zone such as Europe/Berlin", time_zone;
+    UpsAddress: "a UPS at a NUT server, such as ups@nas.local", ups_address;
 }
 
 fn standard<T: std::str::FromStr>(text: &str) -> Option<T> {
     text.parse().ok()
+}
+
+fn ups_address(text: &str) -> Option<UpsAddress> {
+    UpsAddress::parse(text).filter(|address| !address.name.is_empty())
 }
 
 fn address_list(text: &str) -> Option<AddressList> {

@@ -52,6 +52,9 @@ pub struct VolumeStatus {
     /// True if a container uses it, also one that does not run. Boards tell that only each other.
     #[serde(skip_serializing_if = "is_false")]
     pub in_use: bool,
+    /// True of a share, which is the same volume on all boards.
+    #[serde(skip_serializing_if = "is_false")]
+    pub is_share: bool,
     /// True if its board does not answer.
     #[serde(skip_serializing_if = "is_false")]
     pub away: bool,

@@ -68,6 +68,16 @@ impl Disks {
         opening.await.map_err(Error::internal)?
     }
 
+    /// A line that names the files and folders at the top of a partition; none if it has none, or can't be read.
+    pub async fn name_files(&self, partition: &ReadablePartition) -> Option<String> {
+        let tree = self.read_partition(&partition.id).await.ok()?;
+        let listing = blocking(move || Ok(tree.list("", None, ""))).await.ok()?.ok()?;
+
+        let names = listing.entries.iter().filter(|entry| entry.name != "lost+found");
+        let names: Vec<String> = names.map(|entry| crate::device::printable(&entry.name)).collect();
+        (!names.is_empty()).then(|| format!("files on {}: {}", partition.name(), model::first_names(&names)))
+    }
+
     fn find_partition(&self, id: &str) -> Option<(Device, ReadablePartition)> {
         let plugged = self.0.plugged.borrow();
         let mut unused = plugged.iter().filter(|(_, disk)| disk.state == DiskState::Unused);

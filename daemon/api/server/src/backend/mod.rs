@@ -86,6 +86,10 @@ pub trait Backend:
     ) -> Result<management::GitCommit, Error>;
     /// Sends a test to the alerts' target with this name, or to all targets and the ping's server. Only the leader does.
     async fn test_alerts(&self, target: Option<&str>) -> Result<Vec<model::alert::TestResult>, Error>;
+    /// Tries a NUT server from this board, and returns the address with the UPS's name.
+    async fn try_ups(&self, request: &model::ups::UpsRequest) -> Result<model::ups::UpsAddress, Error>;
+    /// The result of this board's last poll of the UPS at this address; none before the first.
+    fn last_ups_poll(&self, address: &str) -> Option<Result<model::ups::UpsReading, String>>;
     /// The images and volumes that the cluster's services refer to; an error unless the leader confirms them.
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error>;
 

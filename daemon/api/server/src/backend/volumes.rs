@@ -17,6 +17,9 @@ pub trait Volumes: Send + Sync {
     async fn usage(&self) -> Result<Vec<Volume>, Error>;
     /// Creates a volume, or returns the existing one.
     async fn create(&self, new: NewVolume) -> Result<Volume, Error>;
+    /// Mounts a share for a moment.
+    async fn try_share(&self, source: model::ShareSource) -> model::ShareTrial;
+
     /// Removes an unused volume. With `force`, a missing volume is no error.
     async fn remove(&self, name: &str, force: bool) -> Result<(), Error>;
     /// Removes the unused volumes that match, and returns their names and the bytes freed.

@@ -41,6 +41,8 @@ pub const CREATE_CONTAINER: &str = "/bramble/containers/create";
 pub const DISCARD_CONTAINERS: &str = "/bramble/containers/discard";
 /// The route of [`container_status`].
 pub const CONTAINER_STATUS: &str = "/bramble/board/container-status";
+/// The route of [`try_share`].
+pub const SHARE_TRIAL: &str = "/bramble/board/share-trial";
 /// The route of [`store_copy`].
 pub const STORE_COPY: &str = "/bramble/board/store-copies/{revision}";
 /// The prefix of the requests that every member may make to the leader. They are no routes of the Engine API, so clients can't make them.
@@ -163,6 +165,11 @@ pub fn replicated_volumes() -> Call<Vec<ReplicatedVolumeState>> {
 /// Removes a replicated volume.
 pub fn remove_replicated_volume(name: &str) -> Call<()> {
     Call::new(Method::DELETE, "/bramble/volumes/{name}").arg(name)
+}
+
+/// Removes a share.
+pub fn remove_share(name: &str) -> Call<()> {
+    Call::new(Method::DELETE, "/bramble/shares/{name}").arg(name)
 }
 
 /// The standalone containers that match a name or an id prefix, or all of them.
@@ -352,6 +359,11 @@ pub fn remove_volume(name: &str, force: bool) -> Call<()> {
     Call::new(Method::DELETE, "/volumes/{*name}")
         .arg(name)
         .query("force", force)
+}
+
+/// Has a node mount a share for a moment.
+pub fn try_share(source: &model::ShareSource) -> Call<model::ShareTrial> {
+    Call::new(Method::POST, SHARE_TRIAL).body(source).json()
 }
 
 /// The reply to [`prune_volumes`].

@@ -13,6 +13,7 @@ mod files;
 mod floating;
 pub(crate) mod images;
 mod info;
+mod mount_passwords;
 mod on_node;
 pub(crate) mod operations;
 pub(crate) mod outlook;
@@ -215,7 +216,9 @@ async fn admit(State(state): State<ApiState>, request: Request, next: Next) -> R
     };
     let client = Client::of(&request);
     let may = client.may(request.method(), request.uri());
+    let conceals = client.role < model::AccessRole::Admin && mount_passwords::concerns(request.uri().path());
     let mut response = match check_certificate(&state, &client).and(may) {
+        Ok(()) if conceals => mount_passwords::conceal(client.scope(next.run(request)).await),
         Ok(()) => client.scope(next.run(request)).await,
         Err(error) => HttpError(error).into_response(),
     };

@@ -155,6 +155,12 @@ impl Backend for MockBackend {
     async fn check_image(&self, _: &model::ServiceId) -> Result<(), Error> {
         Ok(())
     }
+    async fn try_ups(&self, request: &model::ups::UpsRequest) -> Result<model::ups::UpsAddress, Error> {
+        model::ups::UpsAddress::parse(&request.address).ok_or_else(|| Error::invalid("invalid address"))
+    }
+    fn last_ups_poll(&self, _: &str) -> Option<Result<model::ups::UpsReading, String>> {
+        None
+    }
     async fn test_alerts(&self, _: Option<&str>) -> Result<Vec<model::alert::TestResult>, Error> {
         Ok(Vec::new())
     }

@@ -46,6 +46,9 @@ pub(super) async fn run(api_client: &ApiClient, adopt: Adopt) -> anyhow::Result<
         .collect();
     let name = adopt.name.unwrap_or_else(|| arrival.proposed_name(&members));
 
+    // Before the owner has counted the flashes.
+    management::adoption::check_name(&name, &before)?;
+
     let adoption = Adoption {
         name: name.clone(),
         secret: Hidden::new(ask_secret(api_client, arrival).await?),

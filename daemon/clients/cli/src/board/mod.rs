@@ -21,7 +21,7 @@ use model::{Node, NodeState};
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   bramble board                          list the boards
-  bramble board adopt home-4             take in a board that asks to join
+  bramble board adopt bramble-4f2a9c     take in the board of this name, which asks to join
   bramble board settings                 SSH keys, Wi-Fi, overlays and more, for all boards or one
   bramble board identify home-2          its green light blinks
   bramble board restart home-2

@@ -48,6 +48,10 @@ pub(super) async fn run(api_client: &ApiClient, asked: MoveSystem) -> anyhow::Re
     );
 
     let device = asked.device.trim_start_matches("/dev/");
+    ensure!(
+        !device.is_empty(),
+        "name a disk of {board}, such as sda: see bramble disk ls"
+    );
     let plan = api_client
         .call(api::plan_system_move(node.id.as_str(), device))
         .await?;

@@ -15,10 +15,11 @@ Examples:
   bramble swarm settings volume_driver=replicated   change a setting
   bramble swarm settings volume_driver=             return to its default";
 
-/// Passwords have a command of their own, which hashes them. So has the floating address, which is probed first.
+/// Passwords have a command of their own, which hashes them. So have the floating address and the UPS, which are probed first.
 fn rows() -> impl Iterator<Item = &'static Row> {
-    let is_plain =
-        |row: &&Row| row.audience != Audience::Admins && row.label != model::settings::FLOATING_ADDRESS.label;
+    use model::settings::{FLOATING_ADDRESS, UPS, UPS_RESUMED};
+    const PROBED: [&str; 3] = [FLOATING_ADDRESS.label, UPS.label, UPS_RESUMED.label];
+    let is_plain = |row: &&Row| row.audience != Audience::Admins && !PROBED.contains(&row.label);
     ALL.iter().filter(is_plain)
 }
 

@@ -59,9 +59,7 @@ fn form(view: &View<'_>, arrival: &Arrival) -> Markup {
         Proof::Password => {
             input("The password that you typed into Imager for this card", "secret").kind("password")
         }
-        Proof::Code => input("Its code", "secret")
-            .hint(READING_THE_CODE)
-            .example("31612"),
+        Proof::Code => input("Its code", "secret").hint(READING_THE_CODE),
     };
     let fields =
         html! { (secret.required()) (input("Its name in the cluster", "name").value(&name).required()) };

@@ -44,6 +44,7 @@ fn list(view: &View<'_>, all: &[Secret], of_logins: bool) -> Markup {
     // Those of backups, stores and apps are managed in their own places.
     let is_users = |secret: &&Secret| {
         model::BackupPlace::of_secret(&secret.spec.name).is_none()
+            && secret.spec.name != model::ups::SECRET
             && !secret
                 .spec
                 .name

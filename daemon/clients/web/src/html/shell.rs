@@ -43,7 +43,10 @@ fn sign_in(name: &str, encrypted: Option<&str>) -> Markup {
             }
             p #refusal .note.bad role="alert" hidden {}
             button.first { "Sign in" }
-            p.quiet { "To see the password, run " code { "bramble password" } " on a board, or connect a screen to a board." }
+            p.quiet {
+                "On a new cluster, it is the password that you typed into Imager. Otherwise run " code { "bramble password" }
+                " on a board, or connect a screen. To reset it, put " code { "new-password" } " into a card's " code { "bramble.toml" } "."
+            }
             p.quiet { "Looking for your apps? An administrator can put them on a page without a password, under Settings, Household." }
             @if let Some(url) = encrypted {
                 p #encrypt .quiet hidden {

@@ -5,7 +5,7 @@ use super::parts::{fact, fold, section, with_commands};
 use crate::view::View;
 use management::api;
 use maud::{Markup, html};
-use model::ups::UpsStatus;
+use model::ups::{UpsReading, UpsStatus};
 
 const TARGET: Target<'static> = Target("/act/ups", &[]);
 
@@ -32,6 +32,8 @@ pub(super) fn tab(view: &View<'_>) -> Markup {
 fn watched(view: &View<'_>, address: &str, status: &UpsStatus) -> Markup {
     let state = status.reading.as_ref().map(ToString::to_string);
     let state = state.or_else(|| status.error.clone());
+    let is_empty = |reading: &UpsReading| reading.has("OB") && (reading.has("LB") || reading.has("FSD"));
+    let can_resume = status.are_apps_stopped && !status.reading.as_ref().is_some_and(is_empty);
     html! {
         dl.facts {
             (fact("UPS", address))
@@ -40,7 +42,7 @@ fn watched(view: &View<'_>, address: &str, status: &UpsStatus) -> Markup {
         }
         @for condition in &status.conditions { p.note.bad { (with_commands(&condition.text())) } }
         @if view.is_admin() {
-            @if status.are_apps_stopped { (TARGET.buttons("ups-resume", &[("resume", "Start the apps now")])) }
+            @if can_resume { (TARGET.buttons("ups-resume", &[("resume", "Start the apps now")])) }
             (fold("ups-change", "Change", form(status)))
             (TARGET.confirm("ups-remove", "The apps will run until the battery is empty.", ("remove", "Stop watching")))
         }

@@ -178,8 +178,9 @@ impl Timers {
         let has_ended =
             |alert: &Alert, share| gone_for(alert).is_some_and(|gone| gone >= hold(alert, wait) / share);
         let lasted = |key: &Key| self.pending.get(key).map_or(Duration::ZERO, |timer| timer.lasted);
-        if !news.keys().any(|key| lasted(key) >= wait) && !log.alerts.iter().any(|alert| has_ended(alert, 1))
-        {
+        // A battery may not outlast the waiting time.
+        let is_due = |key: &Key, share: u32| key.0 == ConditionKind::OnBattery || lasted(key) >= wait / share;
+        if !news.keys().any(|key| is_due(key, 1)) && !log.alerts.iter().any(|alert| has_ended(alert, 1)) {
             return;
         }
         let last_number = log.last_number;
@@ -191,10 +192,7 @@ impl Timers {
             let recipients = log.targets.keys().filter(|_| alert.condition.is_warning());
             alert.unsent = recipients.cloned().collect();
         }
-        let mut due: Vec<(Key, Alert)> = news
-            .into_iter()
-            .filter(|(key, _)| lasted(key) >= wait / 2)
-            .collect();
+        let mut due: Vec<(Key, Alert)> = news.into_iter().filter(|(key, _)| is_due(key, 2)).collect();
         due.sort_by_key(|(_, alert)| std::cmp::Reverse(alert.condition.severity));
         for (key, mut alert) in due {
             alert.condition.since.get_or_insert(seen.before(lasted(&key)));

@@ -1,9 +1,11 @@
 //! The boards' settings: a user's change, and what each board is sent.
 
+mod history;
 mod listing;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use history::live_changes;
 pub(crate) use listing::{conditions, listing};
 
 use crate::operations;

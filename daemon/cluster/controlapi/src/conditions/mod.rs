@@ -49,6 +49,7 @@ impl ClusterView {
 /// All conditions of a cluster, the most serious first.
 pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     let mut all = of_boards(cluster);
+    crate::ups::unite(cluster, &mut all);
     let waits = local_volumes::waits(cluster, rng);
     // A wait for data explains why the service's task is not placed.
     let is_explained = |one: &Condition| {
@@ -57,7 +58,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     all.extend(
         services::conditions(cluster)
             .into_iter()
-            .filter(|one| !is_explained(one)),
+            .filter(|one| !is_explained(one) && !crate::shares::explains(cluster, one)),
     );
     all.extend(waits);
     all.extend(room::conditions(&cluster.balance()));
@@ -66,6 +67,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     all.extend(git_links::conditions(cluster));
     all.extend(image_updates::conditions(cluster));
     all.extend(local_volumes::conditions(cluster));
+    all.extend(crate::shares::conditions(cluster));
     all.extend(wrong_data::of_records(cluster));
     all.extend(replicated_volumes::conditions(cluster, rng));
     all.extend(backups::conditions(cluster));
@@ -105,6 +107,7 @@ pub fn merge(mut own: Vec<Condition>, mut of_cluster: Vec<Condition>, own_id: &s
                     | ConditionKind::BoardUnderused
             )
     });
+    own.retain(|one| !crate::ups::is_about_ups(one) || of_cluster.iter().all(|other| other.kind != one.kind));
     of_cluster.extend(own);
     Condition::sort(&mut of_cluster);
     of_cluster

@@ -126,6 +126,14 @@ fn wanted(view: &View, service: &Service, mount: &Mount) -> Result<Option<Replic
     }
     let options = mount.volume_options.clone().unwrap_or_default();
     let driver = options.driver_config.unwrap_or_default();
+    if view.share(name).is_some() {
+        return match driver.name.as_deref() {
+            Some(REPLICATED) => Err(Error::Conflict(format!(
+                "{name} is a share, and can't be replicated: choose another name"
+            ))),
+            _ => Ok(None),
+        };
+    }
     let is_replicated = match (driver.name.as_deref().unwrap_or_default(), local(view, name)) {
         // The service would start without its files.
         (REPLICATED, Some(node)) => {

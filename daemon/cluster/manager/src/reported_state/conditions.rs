@@ -2,7 +2,9 @@
 
 use super::{ReportedState, clocks, shortened};
 use model::{Condition, Mention, NodeId};
+use plan::Power;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The most conditions that are kept of one board.
 const MAX_CONDITIONS: usize = 32;
@@ -12,6 +14,8 @@ impl ReportedState {
     pub fn take_conditions(&self, node: &NodeId, encoded: &[u8]) {
         let mut conditions: Vec<Condition> = serde_json::from_slice(encoded).unwrap_or_default();
         conditions.truncate(MAX_CONDITIONS);
+        self.note_power(node, Power::of(&conditions));
+
         let now = self.clock.now();
         let mut inner = self.inner.lock();
         if conditions.is_empty() {
@@ -34,6 +38,21 @@ impl ReportedState {
             ..condition
         });
         inner.conditions.insert(node.clone(), bounded.collect());
+    }
+
+    /// An outage is the only condition that plans depend on.
+    fn note_power(&self, node: &NodeId, power: Power) {
+        let mut inner = self.inner.lock();
+        if inner.reports.outages.get(node).copied().unwrap_or_default() == power {
+            return;
+        }
+        let outages = &mut Arc::make_mut(&mut inner.reports).outages;
+        match power {
+            Power::Mains => outages.remove(node),
+            _ => outages.insert(node.clone(), power),
+        };
+        drop(inner);
+        self.touch();
     }
 
     /// The conditions of all boards that report any.

@@ -307,6 +307,7 @@ impl Inner {
             reports.nodes.remove(id);
         }
         reports.volumes.retain(|id, _| view.node(id).is_some());
+        reports.outages.retain(|id, _| view.node(id).is_some());
         reports.usage.forget_removed_nodes(view);
         reports.inventories.retain(|id, _| view.node(id).is_some());
         for node in view.nodes() {

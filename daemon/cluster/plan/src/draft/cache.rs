@@ -88,6 +88,7 @@ impl PlanCache {
             steps,
             image_checks,
             release,
+            outages,
             // Only the quorum's rule and open operations read these two, and both run in every plan.
             leader: _,
             unreachable_managers: _,
@@ -117,8 +118,10 @@ impl PlanCache {
         let are_volumes_changed = self.catch_up_volumes()
             || *image_checks != reports.image_checks
             || *release != reports.release
+            || *outages != reports.outages
             || Secret::table(&old_view) != Secret::table(view)
             || BoardSettings::table(&old_view) != BoardSettings::table(view)
+            || model::Share::table(&old_view) != model::Share::table(view)
             || (drained, volumes, inventories, steps)
                 != (
                     &reports.drained,

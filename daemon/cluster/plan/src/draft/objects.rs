@@ -12,6 +12,7 @@ mod finish;
 mod holds;
 mod releases;
 mod settings;
+mod shares;
 mod tasks;
 
 pub use holds::running_services;
@@ -50,6 +51,7 @@ pub struct Draft<'a> {
     edited_places: BTreeMap<model::BackupPlace, settings::EditedPlace>,
     tried_releases: Table<TriedRelease>,
     board_settings: Table<BoardSettings>,
+    shares: Table<model::Share>,
     /// Made in this plan, by service.
     new_tasks: BTreeMap<ServiceId, usize>,
     /// Their sum.
@@ -119,6 +121,7 @@ impl<'a> Draft<'a> {
             edited_places: BTreeMap::new(),
             tried_releases: TriedRelease::table(view).clone(),
             board_settings: BoardSettings::table(view).clone(),
+            shares: model::Share::table(view).clone(),
             new_tasks: BTreeMap::new(),
             all_new_tasks: 0,
             edits: 0,

@@ -47,6 +47,8 @@ pub struct Reports {
     pub image_checks: OrdMap<ServiceId, ImageCheck>,
     /// The apps whose catalog or store has a newer file, each with the number of the version that was compared, and the file's revision.
     pub newer_files: Arc<BTreeMap<String, (u32, String)>>,
+    /// The boards that report an outage of mains power.
+    pub outages: BTreeMap<NodeId, crate::Power>,
     /// The last look for a new release.
     pub release: Option<Arc<management::ReleaseCheck>>,
 }

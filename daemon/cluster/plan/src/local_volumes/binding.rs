@@ -56,7 +56,16 @@ impl Binding {
         let mut binding = Self::default();
         let guests = crate::shared_networks::guests_of(draft, &task.service_id);
         for task in [task].into_iter().chain(&guests) {
-            for mount in spec::data_mounts(task) {
+            // A board that has other files under a share's name can't mount the share.
+            let shares = task.spec.volumes().filter(|name| draft.share(name).is_some());
+            for volume in shares.filter_map(|name| draft.local_volume(name)) {
+                let twins = volume.copies.iter().filter(|copy| copy.has_data());
+                binding
+                    .forbidden
+                    .extend(twins.map(|copy| Anchor::new(volume, copy)));
+            }
+
+            for mount in spec::data_mounts(task).filter(|mount| draft.share(&mount.name).is_none()) {
                 if let (Some(volume), Some(service)) =
                     (draft.local_volume(&mount.name), draft.service(&task.service_id))
                 {

@@ -92,8 +92,10 @@ pub(crate) fn claim(draft: &mut Draft<'_>, task: &Task) {
 
 /// The task's local volumes and folders.
 pub(crate) fn mounts(draft: &Draft<'_>, task: &Task) -> Vec<DataMount> {
-    let local = spec::data_mounts(task).filter(|mount| draft.volume_named(&mount.name).is_none());
-    local.collect()
+    let is_local = |name: &str| draft.volume_named(name).is_none() && draft.share(name).is_none();
+    spec::data_mounts(task)
+        .filter(|mount| is_local(&mount.name))
+        .collect()
 }
 
 /// True if the task mounts a volume that the cluster went on without. The source of a move does not count: the move removes it.

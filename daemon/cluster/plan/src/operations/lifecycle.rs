@@ -61,6 +61,10 @@ fn decide(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Next, Fail
     if operation.cancel || automatic::is_obsolete(draft, operation) || apps::is_abandoned(draft, operation) {
         return Ok(Next::Cancel);
     }
+    if let Some(waiting) = crate::power::wait(draft, operation) {
+        operation.status.waiting = Some(waiting);
+        return Ok(Next::Wait);
+    }
     backups::schedule::check_duration(draft, operation)?;
     if !await_turn(draft, operation) || !await_boards(draft, operation) {
         return Ok(Next::Wait);

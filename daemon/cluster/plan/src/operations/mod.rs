@@ -253,12 +253,17 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     unfinished_restores::clear(draft, &[]);
     automatic::apply(draft);
     backups::records::apply(draft);
-    backups::schedule::apply(draft);
-    rehearsals::schedule::apply(draft);
-    updates::apply(draft);
-    system::releases::apply(draft);
+    let has_power = crate::power::allows_long_work(draft);
+    if has_power {
+        backups::schedule::apply(draft);
+        rehearsals::schedule::apply(draft);
+    }
+    updates::apply(draft, has_power);
+    if has_power {
+        system::releases::apply(draft);
+        board_settings::upkeep::apply(draft);
+    }
     system::releases::remember(draft);
-    board_settings::upkeep::apply(draft);
     history::trim(draft);
 }
 

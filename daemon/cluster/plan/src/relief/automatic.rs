@@ -31,7 +31,7 @@ const ABSENCE: SignedDuration = SignedDuration::from_mins(10);
 const RECHECK: SignedDuration = SignedDuration::from_hours(1);
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
-    if draft.reports.usage.is_empty() || draft.nodes().len() < 2 {
+    if draft.reports.usage.is_empty() || draft.nodes().len() < 2 || draft.reports.is_on_battery() {
         return;
     }
     let second = draft.now.as_second();

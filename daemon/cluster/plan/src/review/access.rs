@@ -18,6 +18,11 @@ pub fn secret_refusal(name: &str, role: AccessRole) -> Option<String> {
             "access denied: {name} has an app store's URL and token. It needs the role admin, and you have the role {role}"
         ));
     }
+    if role < AccessRole::Admin && name == model::ups::SECRET {
+        return Some(format!(
+            "access denied: {name} has the login to the UPS's server. It needs the role admin, and you have the role {role}"
+        ));
+    }
     (role < AccessRole::Admin && BackupPlace::of_secret(name).is_some()).then(|| {
         format!(
             "access denied: {name} is the backup key, and backups contain all keys of the cluster. It needs the role admin, \

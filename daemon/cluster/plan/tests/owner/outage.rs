@@ -1,29 +1,24 @@
 //! The power fails, and the boards run on a UPS until its battery is low.
 
 use super::home::Home;
-use crate::simulated::{SimulatedCluster, disks, node_id};
+use crate::simulated::{SimulatedCluster, node_id};
 use crate::system_updates::{publish, running_update};
 use bramble_plan::Power;
-use controlapi::Request;
-use controlapi::ups::{UpsChange, Watch};
+use controlapi::ups::Watch;
 use management::{Backup, OperationSpec};
 use model::ups::{UpsAddress, UpsReading};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use std::time::Duration;
 
-pub fn change_ups(simulated: &mut SimulatedCluster, change: UpsChange) {
-    disks::request(simulated, |all| {
-        Request::Ups(change).decide(&all.view, &all.reports, all.now, &mut all.rng)
-    })
-    .unwrap();
+fn store_ups(simulated: &mut SimulatedCluster, address: Option<UpsAddress>) {
+    let mut cluster = (**simulated.view.cluster().unwrap()).clone();
+    model::settings::UPS.set(&mut cluster.spec, address);
+    simulated.commit(state::Transaction::new().update(cluster));
 }
 
 pub fn set_ups(simulated: &mut SimulatedCluster) {
-    change_ups(
-        simulated,
-        UpsChange::Set(UpsAddress::parse("ups@nas.local").unwrap(), None),
-    );
+    store_ups(simulated, UpsAddress::parse("ups@nas.local"));
 }
 
 /// Lets every board report this power.
@@ -84,7 +79,7 @@ pub fn run_low(home: &mut Home, rng: &mut StdRng) {
     home.cancel(&update).unwrap();
     home.follow(&update).unwrap_err();
     home.follow(&backup).unwrap();
-    change_ups(&mut home.simulated, UpsChange::Remove);
+    store_ups(&mut home.simulated, None);
 }
 
 #[test]

@@ -63,6 +63,25 @@ pub fn write(spec: &mut ServiceSpec, words: &[&str]) {
                 let container = template.container_spec.get_or_insert_default();
                 container.mounts.get_or_insert_default().push(mount);
             }
+            // `nfs=films@nas:/films`, which takes the place of an earlier mount of that name.
+            "nfs" => {
+                let (name, device) = value.split_once('@').unwrap();
+                let options =
+                    serde_json::json!({ "DriverConfig": { "Options": { "type": "nfs", "device": device } } });
+                let mounts = template
+                    .container_spec
+                    .get_or_insert_default()
+                    .mounts
+                    .get_or_insert_default();
+                mounts.retain(|mount| mount.source.as_deref() != Some(name));
+                mounts.push(Mount {
+                    kind: Some("volume".to_owned()),
+                    source: Some(name.to_owned()),
+                    target: Some(format!("/mnt/{name}")),
+                    volume_options: serde_json::from_value(options).unwrap(),
+                    ..Mount::default()
+                });
+            }
             "include" => {
                 let labels = template
                     .container_spec

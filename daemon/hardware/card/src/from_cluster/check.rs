@@ -78,7 +78,7 @@ pub fn checked_change(mut change: SettingsChange) -> Result<SettingsChange, Stri
         check_wifi(network)?;
     }
     if change.address.is_some() && change.node.is_none() {
-        return Err("an address is for one board: name the board".to_owned());
+        return Err("an address is for one board: name the board (--board)".to_owned());
     }
     if let Some(AddressChoice::Fixed(fixed)) = &change.address {
         check_address(fixed)?;
@@ -151,7 +151,12 @@ fn check_key(key: &str) -> Result<(), String> {
 }
 
 fn check_time_server(server: &str) -> Result<(), String> {
-    if is_word(server, 253, "-.") || server.parse::<IpAddr>().is_ok() {
+    // A name's last label is never a number, so that is a mistyped address.
+    let ends_in_number = server
+        .rsplit('.')
+        .next()
+        .is_some_and(|label| label.parse::<u64>().is_ok());
+    if is_word(server, 253, "-.") && !ends_in_number || server.parse::<IpAddr>().is_ok() {
         return Ok(());
     }
     Err(format!(
@@ -209,6 +214,15 @@ fn check_address(fixed: &FixedAddress) -> Result<(), String> {
         ));
     };
 
+    let network = ipnet::IpNet::new(subnet.address, subnet.prefix)
+        .ok()
+        .filter(|_| subnet.prefix < 31);
+    if network.is_some_and(|network| [network.network(), network.broadcast()].contains(&subnet.address)) {
+        return Err(format!(
+            "{subnet} is the first or last address of its network, which no board can have"
+        ));
+    }
+
     if let Some(gateway) = fixed.gateway.map(IpAddr::V4)
         && (!subnet.holds(gateway) || gateway == subnet.address)
     {
@@ -253,7 +267,7 @@ fn config_line(text: &str) -> Result<String, String> {
 
     if NEEDED.iter().any(|needed| line.starts_with(needed)) {
         return Err(format!(
-            "{} can't be set: Bramble needs its own value to boot and to take a failed change back",
+            "{} can't be set: Bramble needs its own value for the board's memory, to boot, or to take a failed change back",
             quoted(text)
         ));
     }

@@ -288,7 +288,15 @@ fn bad_input_is_refused_with_the_reason() {
         change.node = Some("node".into());
         change.address = choice;
     };
-    let cases: [(Edit<'_>, &str); 10] = [
+    let cases: [(Edit<'_>, &str); 12] = [
+        (
+            &|change| change.time_servers = Some(strings(&["10.9.0.999"])),
+            "invalid time server",
+        ),
+        (
+            &|change| on_board(change, address("10.0.0.0/24", [10, 0, 0, 1])),
+            "first or last",
+        ),
         (
             &|change| change.modules = Some(strings(&["sg init=/bin/sh"])),
             "invalid module",

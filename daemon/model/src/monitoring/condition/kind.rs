@@ -79,6 +79,10 @@ kinds! {
     Containerd = "containerd", Warning;
     /// The board's clock is far from the other boards'.
     Clock = "clock", Warning;
+    /// The UPS runs on its battery. Critical once the apps are stopped for that.
+    OnBattery = "on-battery", Warning;
+    /// Boards can't read the UPS, or can't log in at its server.
+    UpsUnwatched = "ups-unwatched", Warning;
     /// The power supply is too weak.
     UnderVoltage = "under-voltage", Warning;
     /// The board is too hot.
@@ -95,6 +99,10 @@ kinds! {
     DataOnDrainedBoard = "data-on-drained-board", Warning;
     /// The runtime hangs for containers of the board.
     ContainerHangs = "container-hangs", Warning;
+    /// The server of shares does not answer, or refuses a share.
+    ShareUnavailable = "share-unavailable", Warning;
+    /// A name means a share on some boards, and other files on others.
+    ShareConflict = "share-conflict", Warning;
     /// A data disk of the board is not plugged in, or was ejected.
     DiskMissing = "disk-missing", Critical;
     /// A data disk has failed, or shows signs of it.

@@ -153,6 +153,11 @@ fn refuses(machine: &Machine) -> Result<()> {
     prints(machine, &refused("sdz --dry-run"), "has no disk")?;
 
     machine.sh(&format!("mkfs.vfat -I -n PHOTOS /dev/{SSD}")).ok()?;
+    let add_file = format!(
+        "mkdir /run/stick && mount /dev/{SSD} /run/stick && touch /run/stick/taxes.pdf && umount /run/stick"
+    );
+    machine.sh(&add_file).ok()?;
+    prints(machine, &format!("{COMMAND} {SSD} --dry-run"), "taxes.pdf")?;
     prints(
         machine,
         &format!("echo no | {{ {} ; }}", refused(SSD)),
@@ -226,4 +231,22 @@ pub fn restart_with(machine: &mut Machine, disks: Plugged) -> Result<()> {
     machine.plug_disks(disks);
     machine.forget_log()?;
     machine.power_on()
+}
+
+#[cfg(test)]
+mod tests {
+    /// A USB disk appears seconds after the boot, unlike the machines' NVMe disk.
+    #[test]
+    fn the_initramfs_waits_for_a_disk_that_appears_late() {
+        let script = r#". "$0"; looks=0
+            load_drivers() { return 1; }; sleep() { :; }; part() { echo /dev/null; }
+            find_new_disk() { looks=$((looks + 1)); [ $looks -ge 3 ]; }
+            await_new_disk"#;
+        let library = lab::repository().join("image/initramfs/lib/move.sh");
+        let status = std::process::Command::new("sh")
+            .args(["-c", script])
+            .arg(library)
+            .status();
+        assert!(status.unwrap().success());
+    }
 }

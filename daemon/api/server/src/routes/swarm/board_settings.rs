@@ -24,6 +24,6 @@ async fn change(
 ) -> Result<StatusCode, HttpError> {
     let operation = query.text_or_empty("operation").into();
     let request = controlapi::Request::BoardSettings(operation, Box::new(change));
-    state.submit_to_swarm(request).await?;
+    state.backend.submit(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }

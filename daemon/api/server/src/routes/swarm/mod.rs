@@ -19,8 +19,10 @@ mod origin;
 mod pinning;
 mod secrets_configs;
 mod services;
+mod shares;
 mod tasks;
 mod unfolded;
+mod ups;
 mod usage;
 mod warnings;
 
@@ -51,6 +53,7 @@ pub fn routes_of_leader() -> Router<ApiState> {
         .route("/tasks/{id}", get(tasks::inspect))
         .route("/tasks/{id}/logs", get(logs::of_task))
         .merge(alerts::routes())
+        .merge(ups::routes())
         .merge(app_stores::routes())
         .merge(apps::routes())
         .merge(board_settings::routes())
@@ -62,6 +65,7 @@ pub fn routes_of_leader() -> Router<ApiState> {
         .merge(git::routes())
         .merge(https::routes())
         .merge(secrets_configs::routes())
+        .merge(shares::routes())
 }
 
 /// Routes that a board answers for itself: its way into a swarm and out of it, and a node's report on its board.
@@ -73,4 +77,5 @@ pub fn routes_of_board() -> Router<ApiState> {
         .route("/swarm/unlock", post(cluster::unlock))
         .route("/bramble/nodes/{id}/board", get(nodes::board))
         .merge(app_stores::routes_of_board())
+        .merge(shares::routes_of_board())
 }

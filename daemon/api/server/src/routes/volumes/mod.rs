@@ -166,6 +166,18 @@ async fn remove(
             ))
             .into());
         }
+        Some(one) if one.is_share() => {
+            let (name, change) = (&one.volume.name, controlapi::shares::ShareChange::Remove);
+            let here = |_| async {
+                state
+                    .containers
+                    .change_share(name, change.clone())
+                    .await
+                    .map(drop)
+            };
+            let mut call = crate::peers::calls::remove_share(name);
+            state.peers().call_leader_or(&mut call, here).await?
+        }
         Some(one) if one.replicated.is_some() => {
             replicated::remove_at_leader(&state, &one.volume.name).await?
         }

@@ -29,6 +29,9 @@ pub(super) fn for_docker(volume: &Volume) -> Value {
 /// Facts about a volume for its user, each with its subject before it.
 fn lines(name: &str, status: &VolumeStatus) -> Vec<String> {
     let mut lines = Vec::new();
+    if status.is_share {
+        lines.push("Share: on all boards".to_owned());
+    }
     if !status.board.is_empty() {
         let away = if status.away {
             ", which does not answer"

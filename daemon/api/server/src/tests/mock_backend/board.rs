@@ -130,6 +130,10 @@ impl crate::backend::hardware::Hardware for MockBackend {
 
 #[async_trait]
 impl crate::backend::volumes::Volumes for MockBackend {
+    async fn try_share(&self, _: model::ShareSource) -> model::ShareTrial {
+        model::ShareTrial::default()
+    }
+
     async fn list(&self) -> Result<Vec<Volume>, Error> {
         let named = |name: &str, labels: &[&str]| Volume {
             name: name.to_owned(),

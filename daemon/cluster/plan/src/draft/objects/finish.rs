@@ -18,6 +18,7 @@ impl Draft<'_> {
         self.finish_places(&mut changes);
         self.finish_tried_releases(&mut changes);
         self.finish_board_settings(&mut changes);
+        self.finish_shares(&mut changes);
         changes.add_difference::<Network>(Network::table(self.view), &self.cache.networks, self.now);
         changes.add_difference::<App>(App::table(self.view), &self.cache.apps, self.now);
         self.finish_nodes(&mut changes);

@@ -35,15 +35,15 @@ use std::sync::Arc;
 /// A wait for a time of day is reviewed at this interval, as the clock may jump.
 const REVIEW_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
 
-/// Stores what the registries have reported, and begins the updates that are due.
-pub(super) fn apply(draft: &mut Draft<'_>) {
+/// Stores what the registries have reported, and begins the updates that are due, unless the boards run on a battery.
+pub(super) fn apply(draft: &mut Draft<'_>, has_power: bool) {
     offers::apply(draft);
     for service in draft.updated_services() {
         let updates = record::current(draft, &service);
         let readiness = readiness::of(draft, &service, &updates);
         record::edit(draft, &service.id, |stored| *stored = updates);
         match readiness {
-            Readiness::Due(digest) => {
+            Readiness::Due(digest) if has_power => {
                 let spec = UpdateApp {
                     service: service.id.clone(),
                     digest,
