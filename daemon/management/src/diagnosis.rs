@@ -91,6 +91,7 @@ impl Diagnosis {
                 TaskRemedy::Boards,
             ),
             Some(Reason::WaitsForData) => (data_wait(task, error, conditions), TaskRemedy::Storage),
+            Some(Reason::WaitsForShare) => (readable(error, None).into(), TaskRemedy::Storage),
             _ => (readable(error, None).into(), TaskRemedy::Log),
         };
         Some(Self { notice, remedy })

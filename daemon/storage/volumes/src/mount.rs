@@ -220,6 +220,7 @@ impl Volumes {
             let lock = self.mount_lock(&used.name).lock_owned().await;
             let work = move || {
                 let _lock = lock;
+                let is_on_server = !matches!(place, Place::Board);
                 if let Place::Device(device) = place {
                     device.mount(&this.data(&used.name)).map_err(Error::Fatal)?;
                 }
@@ -235,7 +236,11 @@ impl Volumes {
                         used.name
                     ))
                 };
-                this.fill(&used, &image).map_err(failed)?;
+                match this.fill(&used, &image) {
+                    // A library that the boards may only read is used as it is.
+                    Err(error) if is_on_server && forbids_writes(&error) => {}
+                    filled => filled.map_err(failed)?,
+                }
                 let create = |path: &PathBuf| Root::at(&this.data(&used.name))?.make_folders(path);
                 mount_points.iter().try_for_each(create).map_err(failed)
             };
@@ -302,8 +307,14 @@ impl Volumes {
         let path = self.folder(&used.name).join(metadata::FILE);
         metadata.filling = true;
         atomicfile::write_json(&path, &metadata)?;
-        fill::copy(&view, &used.target, &data)?;
-        give_to_owner()?;
+        if let Err(error) = fill::copy(&view, &used.target, &data).and_then(|()| give_to_owner()) {
+            // Otherwise a later start would add the image's files to those that the server has got since.
+            if is_empty(&data) {
+                metadata.filling = false;
+                atomicfile::write_json(&path, &metadata)?;
+            }
+            return Err(error);
+        }
         // The volume counts as populated from the next line on, so the files must be durable.
         nix::unistd::syncfs(std::fs::File::open(&data)?)?;
         metadata.filling = false;
@@ -353,6 +364,11 @@ impl Volumes {
 
 fn unknown_uses(error: std::io::Error) -> Error {
     Error::Temporary(format!("reading a container's volume list: {error}"))
+}
+
+fn forbids_writes(error: &std::io::Error) -> bool {
+    use std::io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
+    matches!(error.kind(), ReadOnlyFilesystem | PermissionDenied)
 }
 
 fn give_to_owner(folder: &Path, used: &Use) -> std::io::Result<()> {
