@@ -13,6 +13,7 @@ mod packing;
 mod put_back;
 mod unpacking;
 mod uploads;
+mod zip_names;
 
 pub use access::{Access, visit_all};
 pub use archives::{unpack_file, unpack_stream};

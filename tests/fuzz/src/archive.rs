@@ -29,6 +29,7 @@ pub fn check(bytes: &[u8]) -> bool {
         folder: "/".to_owned(),
         keeps_owners: false,
         replaces: true,
+        code_page: None,
     };
     let outcome = unpack_stream(&tree, &options, &mut archive.as_slice());
     sandbox.assert_untouched();

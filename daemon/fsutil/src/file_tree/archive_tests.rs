@@ -37,6 +37,7 @@ fn assert_copied(folder: &TempDir) {
 
 fn options(replaces: bool) -> UnpackOptions {
     UnpackOptions {
+        code_page: None,
         folder: "/out".to_owned(),
         keeps_owners: false,
         replaces,
@@ -144,4 +145,79 @@ fn a_zip_archive_keeps_modes_links_and_empty_folders() {
         shell(&folder, "cd out; stat -c %a bin/run empty; cat link"),
         "750\n700\necho hello\n"
     );
+}
+
+/// A zip archive of Windows, with an empty file for each name and its extra fields.
+fn zip_of_windows(members: &[(&[u8], &[u8])]) -> Vec<u8> {
+    let (mut files, mut directory) = (Vec::new(), Vec::new());
+    let two_bytes = |number: usize| u16::try_from(number).unwrap().to_le_bytes();
+    let four_bytes = |number: usize| u32::try_from(number).unwrap().to_le_bytes();
+    for (name, extra) in members {
+        let lengths = [two_bytes(name.len()), two_bytes(extra.len())].concat();
+        let offset = four_bytes(files.len());
+        directory.extend(
+            [
+                b"PK\x01\x02",
+                &[0; 24][..],
+                &lengths,
+                &[0; 10],
+                &offset,
+                name,
+                extra,
+            ]
+            .concat(),
+        );
+        files.extend([b"PK\x03\x04", &[0; 22][..], &lengths, name, extra].concat());
+    }
+
+    let (count, size, start) = (
+        two_bytes(members.len()),
+        four_bytes(directory.len()),
+        four_bytes(files.len()),
+    );
+    [
+        &files[..],
+        &directory,
+        b"PK\x05\x06\0\0\0\0",
+        &count,
+        &count,
+        &size,
+        &start,
+        &[0; 2],
+    ]
+    .concat()
+}
+
+#[test]
+fn names_of_windows_arrive_in_utf_8() {
+    let sea = b"\xac\xae\xe0\xa5";
+    let field = [
+        b"up\x0d\0\x01",
+        &rawzip::crc32(sea).to_le_bytes()[..],
+        "море".as_bytes(),
+    ]
+    .concat();
+    let long = "n".repeat(256);
+
+    for (name, extra, code_page, expected, is_guess) in [
+        (&b"M\x81nchen"[..], &[][..], None, "München\n", true),
+        (sea, &field, None, "море\n", false),
+        (sea, &[], Some(866), "море\n", false),
+        // The last byte is that of a backslash.
+        (b"\x97\x5c\x92\xe8\x95\x5c", &[], Some(932), "予定表\n", false),
+        ("grün\\a".as_bytes(), &[], Some(866), "grün\ngrün/a\n", false),
+        (b"__MACOSX/._a.jpg", &[], None, "", false),
+        (long.as_bytes(), &[], None, "", false),
+    ] {
+        let (folder, tree) = tree_after("mkdir out");
+        fs::write(folder.path().join("all.zip"), zip_of_windows(&[(name, extra)])).unwrap();
+
+        let options = UnpackOptions {
+            code_page,
+            ..options(false)
+        };
+        let done = unpack_file(&tree, &options, "all.zip", &mut |_| Ok(())).unwrap();
+        assert_eq!(shell(&folder, "find out -mindepth 1 -printf '%P\\n'"), expected);
+        assert_eq!(done.guessed_name.is_some(), is_guess, "{expected}");
+    }
 }

@@ -2,6 +2,7 @@
 
 use super::access::{Access, ReopenedFile};
 use super::unpacking::{MAX_PATH, Member, MemberKind, Progress, Unpacker, unreadable};
+use super::zip_names::{self, DEFAULT_CODE_PAGE};
 use crate::compressed::decompressed;
 use crate::tar_limit::limit_headers;
 use model::errdefs::Error;
@@ -12,6 +13,13 @@ use std::io::{self, BufReader, Read};
 use tar::EntryType;
 
 const ZIP_MAGIC: [u8; 4] = *b"PK\x03\x04";
+/// The first bytes of formats that can't be read.
+const OTHER_FORMATS: [(&[u8], &str); 4] = [
+    (b"\xfd7zX", "xz"),
+    (b"BZh9", "bzip2"),
+    (b"7z\xbc\xaf", "7z"),
+    (b"Rar!", "RAR"),
+];
 
 /// Unpacks a tar archive, which may be compressed by gzip or zstd.
 ///
@@ -42,9 +50,15 @@ pub fn unpack_file(
     let mut file = ReopenedFile::find(files, path)?.ok_or_else(missing)?;
     let mut magic = [0; 4];
     file.read_from(&mut magic, 0)?;
+    if let Some((_, format)) = OTHER_FORMATS.iter().find(|(start, _)| *start == magic) {
+        return Err(unreadable(format!(
+            "its format is {format}: use zip, tar, tar.gz or tar.zst"
+        )));
+    }
+
     let mut unpacker = Unpacker::new(files, options, &mut *progress);
     let outcome = match magic == ZIP_MAGIC {
-        true => read_zip(&mut unpacker, file),
+        true => read_zip(&mut unpacker, file, options.code_page),
         false => read_tar(&mut unpacker, &mut file),
     };
     unpacker.finish(outcome)
@@ -112,7 +126,11 @@ impl<A: Access> ReaderAt for ReopenedFile<'_, A> {
     }
 }
 
-fn read_zip<A: Access>(unpacker: &mut Unpacker<'_, A>, file: ReopenedFile<'_, A>) -> Result<(), Error> {
+fn read_zip<A: Access>(
+    unpacker: &mut Unpacker<'_, A>,
+    file: ReopenedFile<'_, A>,
+    code_page: Option<u16>,
+) -> Result<(), Error> {
     let (mut buffer, size) = (vec![0; rawzip::RECOMMENDED_BUFFER_SIZE], file.size);
     let archive = ZipLocator::new()
         .locate_in_reader(file, &mut buffer, size)
@@ -122,34 +140,69 @@ fn read_zip<A: Access>(unpacker: &mut Unpacker<'_, A>, file: ReopenedFile<'_, A>
         if record.flags().is_encrypted() {
             return Err(unreadable("it has a password"));
         }
+        let name = zip_name(unpacker, &record, code_page)?;
+        if zip_names::is_of_finder(&name) {
+            continue;
+        }
+
         let entry = archive.get_entry(record.wayfinder()).map_err(unreadable)?;
         let stored = BufReader::with_capacity(crate::PIECE, entry.reader());
         let plain: Box<dyn Read + '_> = match record.compression_method() {
             CompressionMethod::STORE => Box::new(stored),
             CompressionMethod::DEFLATE => Box::new(flate2::bufread::DeflateDecoder::new(stored)),
+            CompressionMethod::DEFLATE64 => Box::new(deflate64::Deflate64Decoder::with_buffer(stored)),
             other => {
                 return Err(unreadable(format!(
-                    "its compression is {other}, and only Deflate is supported"
+                    "its compression is {other}, and only Deflate and Deflate64 are supported"
                 )));
             }
         };
         let mut content = entry.verifying_reader(plain);
-        let member = zip_member(&record, &mut content).map_err(unreadable)?;
+        let member = zip_member(&record, name, &mut content).map_err(unreadable)?;
         unpacker.add(member, &mut content)?;
     }
     Ok(())
 }
 
-fn zip_member(record: &ZipFileHeaderRecord<'_>, content: &mut dyn Read) -> io::Result<Member> {
-    let is_unix = matches!(
+fn is_from_unix(record: &ZipFileHeaderRecord<'_>) -> bool {
+    matches!(
         record.version_made_by().creator_system(),
         CreatorSystem::UNIX | CreatorSystem::MACOS
-    );
-    let mut name = record.file_path().as_bytes().to_vec();
-    // Some programs of Windows write its separator.
-    for byte in name.iter_mut().filter(|byte| !is_unix && **byte == b'\\') {
-        *byte = b'/';
+    )
+}
+
+/// An entry's path, in UTF-8 unless it comes from a Unix file system, whose names are any bytes.
+fn zip_name(
+    unpacker: &mut Unpacker<'_, impl Access>,
+    record: &ZipFileHeaderRecord<'_>,
+    code_page: Option<u16>,
+) -> Result<Vec<u8>, Error> {
+    let stored = record.file_path();
+    let stored = stored.as_bytes();
+    let known = zip_names::unicode_name(record).or_else(|| String::from_utf8(stored.to_vec()).ok());
+
+    let name = match (known, code_page) {
+        (Some(name), _) => name,
+        (None, Some(code_page)) => zip_names::decode(stored, code_page)?,
+        (None, None) if is_from_unix(record) => return Ok(stored.to_vec()),
+        (None, None) => {
+            let name = zip_names::decode(stored, DEFAULT_CODE_PAGE)?;
+            unpacker.note_guessed_name(&name);
+            name
+        }
+    };
+
+    // Some programs of Windows write its separator. Before the decoding, that byte may be half of a character.
+    Ok(if is_from_unix(record) {
+        name
+    } else {
+        name.replace('\\', "/")
     }
+    .into_bytes())
+}
+
+fn zip_member(record: &ZipFileHeaderRecord<'_>, name: Vec<u8>, content: &mut dyn Read) -> io::Result<Member> {
+    let is_unix = is_from_unix(record);
     let kind = if name.ends_with(b"/") {
         MemberKind::Folder
     } else if record.mode().is_symlink() {

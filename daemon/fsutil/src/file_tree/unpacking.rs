@@ -22,6 +22,8 @@ const PIECE: u64 = 512 << 10;
 const MAX_REASONS: usize = 20;
 /// The longest name of a member, in bytes.
 pub(super) const MAX_PATH: usize = 4096;
+/// The longest name in a folder that file systems allow, in bytes.
+const MAX_NAME: usize = 255;
 /// The memory for folders that await their times, in bytes.
 const MAX_FOLDER_MEMORY: usize = 4 << 20;
 
@@ -106,6 +108,13 @@ impl<'a, A: Access> Unpacker<'a, A> {
         ))
     }
 
+    /// Keeps the first name whose encoding was a guess.
+    pub fn note_guessed_name(&mut self, name: &str) {
+        self.result
+            .guessed_name
+            .get_or_insert_with(|| format!("{name:.500}"));
+    }
+
     pub fn add(&mut self, member: Member, content: &mut dyn Read) -> Result<(), Error> {
         let (path, mut attributes) = (self.path_of(&member.name)?, member.attributes);
         let is_folder = matches!(member.kind, MemberKind::Folder);
@@ -145,6 +154,13 @@ impl<'a, A: Access> Unpacker<'a, A> {
     fn occupant(&self, tree: &FileTree, path: &str, member: &Member) -> Result<Occupant, Error> {
         if matches!(member.kind, MemberKind::Special) {
             return Ok(Occupant::Stays("is neither a file, a folder nor a link"));
+        }
+        if member
+            .name
+            .split(|byte| *byte == b'/')
+            .any(|part| part.len() > MAX_NAME)
+        {
+            return Ok(Occupant::Stays("has a name of more than 255 bytes"));
         }
         let old = match tree.look(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Occupant::Replaceable),

@@ -88,6 +88,8 @@ pub struct UnpackOptions {
     pub keeps_owners: bool,
     /// True if entries replace others of the same names, except folders that are not empty.
     pub replaces: bool,
+    /// The code page of the names in a zip archive that are not in UTF-8.
+    pub code_page: Option<u16>,
 }
 
 /// What has become of an archive's entries.
@@ -103,6 +105,9 @@ pub struct Unpacked {
     pub left_out: u64,
     /// The first of those, each as its path with the reason.
     pub reasons: Vec<String>,
+    /// The first name that was read in code page 437, as the archive does not name its encoding.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub guessed_name: Option<String>,
 }
 
 /// The kind of an entry. Only files and folders can be opened.

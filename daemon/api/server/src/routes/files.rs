@@ -132,6 +132,7 @@ fn unpack_options(query: &Query) -> UnpackOptions {
         folder: query.text_or_empty("path").to_owned(),
         keeps_owners: query.flag("owners"),
         replaces: query.flag("replace"),
+        code_page: query.text_or_empty("codepage").parse().ok(),
     }
 }
 

@@ -20,6 +20,7 @@ pub(super) async fn unpack(
         &options.folder,
         options.keeps_owners,
         options.replaces,
+        options.code_page.map(|number| number.to_string()).as_deref(),
     );
     let mut last = Value::Null;
     let follow = |line: &[u8]| {
@@ -37,6 +38,12 @@ pub(super) async fn unpack(
     }
     let unpacked: Unpacked = serde_json::from_value(last)?;
     println!("Entries unpacked: {}", unpacked.entries);
+    if let Some(name) = &unpacked.guessed_name {
+        eprintln!(
+            "note: the archive does not name its encoding, so names were read in code page 437, such as {name:?}. If that is wrong, \
+             delete the files, and unpack with --code-page."
+        );
+    }
     name_left_out(&unpacked, options.replaces);
     ensure!(unpacked.left_out == 0, "entries left out: {}", unpacked.left_out);
     Ok(())

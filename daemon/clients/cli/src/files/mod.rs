@@ -116,6 +116,9 @@ pub enum Command {
         archive: VolumePath,
         /// The volume's folder that gets the files [default: that of the archive].
         folder: Option<String>,
+        /// For the names in a zip archive of Windows: what chcp shows there [default: 437].
+        #[arg(long, value_name = "NUMBER")]
+        code_page: Option<u16>,
         #[command(flatten)]
         options: CopyOptions,
     },
@@ -220,12 +223,18 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
         Command::Download { folder, options, .. } => {
             Box::pin(download::run(&remote, &path, &folder, options)).await
         }
-        Command::Unpack { folder, options, .. } => {
+        Command::Unpack {
+            folder,
+            code_page,
+            options,
+            ..
+        } => {
             let beside = path.rsplit_once('/').unwrap_or_default().0;
             let options = UnpackOptions {
                 folder: folder.unwrap_or_else(|| beside.to_owned()),
                 keeps_owners: options.owners,
                 replaces: options.replace,
+                code_page,
             };
             Box::pin(archive::unpack(&remote, &path, &options)).await
         }

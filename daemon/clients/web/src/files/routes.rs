@@ -42,6 +42,7 @@ pub(crate) async fn unpack(
         form.text("into"),
         false,
         form.is_set("replace"),
+        None,
     );
     Ok(attachment(
         "progress",
