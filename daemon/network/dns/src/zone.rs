@@ -8,6 +8,8 @@
 //! A service's name stands for its virtual address. Of several services under one name those are meant that take connections. A standalone
 //! container's name stands for its own address, as in Docker: programs are told to listen at the name that others call them by.
 //!
+//! A service of the task's own app wins over others of that name, in whichever network. Otherwise a later app could take an earlier app's `db`.
+//!
 //! In this order answer: whom the task itself has given that name (`--link`); services by name and alias, and with `tasks.` before it;
 //! the task itself; single tasks by name, host name and short container id. So no task can take a service's name by calling itself so.
 
@@ -165,13 +167,38 @@ impl<'a> Zone<'a> {
 
     /// The services of a name, in the first network where they take connections.
     fn services(&self, name: &str) -> Option<Vec<Addresses>> {
-        let mut all = self.networks().filter_map(|place| Named::of(place, name));
+        let mut all: Vec<Named<'a>> = self
+            .networks()
+            .filter_map(|place| Named::of(place, name))
+            .collect();
+        self.keep_own_app(&mut all);
+
+        let mut all = all.into_iter();
         let first = all.next()?;
         if first.accepts_connections() {
             return Some(first.addresses());
         }
         let elsewhere = all.find(|other| other.are_among(&first) && other.accepts_connections());
         Some(elsewhere.unwrap_or(first).addresses())
+    }
+
+    /// Drops the services of other apps, if the task's own app has one.
+    fn keep_own_app(&self, all: &mut Vec<Named<'a>>) {
+        if all.iter().map(|named| named.services.len()).sum::<usize>() < 2 {
+            return;
+        }
+        let Some(app) = self.networks().find_map(|(network, address)| {
+            let task = network.endpoints.iter().find(|one| one.address == address)?;
+            app_of(network.services.iter().find(|one| one.service == task.service)?)
+        }) else {
+            return;
+        };
+
+        let is_own = |service: &&NetworkService| app_of(service) == Some(app);
+        if all.iter().any(|named| named.services.iter().any(is_own)) {
+            all.iter_mut().for_each(|named| named.services.retain(is_own));
+            all.retain(|named| !named.services.is_empty());
+        }
     }
 
     fn with_network(&self, name: &str, find: Find) -> Option<Vec<Addresses>> {
@@ -222,6 +249,22 @@ impl<'a> Zone<'a> {
         }
         Lookup::External
     }
+}
+
+/// A service's app: its name is `APP_KEY` in a stack and `APP-KEY-1` under Compose, and the key is among its aliases.
+fn app_of(service: &NetworkService) -> Option<&str> {
+    let numbered = service
+        .name
+        .rsplit_once('-')
+        .filter(|(_, number)| number.parse::<u32>().is_ok());
+    let of_alias = |alias: &String| service.name.strip_suffix(alias)?.strip_suffix('_');
+    let of_compose = |alias: &String| numbered?.0.strip_suffix(alias)?.strip_suffix('-');
+
+    let aliases = || service.aliases.iter();
+    aliases()
+        .filter_map(of_alias)
+        .chain(aliases().filter_map(of_compose))
+        .min_by_key(|app| app.len())
 }
 
 /// The name of the task or service that has an address in a network.

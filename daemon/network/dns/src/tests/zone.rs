@@ -345,3 +345,66 @@ fn a_task_without_networks_knows_itself_only() {
     let zone = zone_of(&network_map, &dns);
     assert!(!zone.is_whole());
 }
+
+#[test]
+fn a_name_of_the_task_s_own_app_wins() {
+    for (web, own, other) in [
+        ("notes_web", "notes_db", "wiki_db"),
+        ("my-notes-web-1", "my-notes-db-1", "my-db-1"),
+    ] {
+        for is_on_both in [false, true] {
+            let mut front = overlay(
+                "front",
+                "10.0.1.0",
+                vec![
+                    endpoint(web, 1, "10.0.1.21", true),
+                    endpoint(other, 1, "10.0.1.31", true),
+                ],
+                vec![
+                    service(web, &["web"], None),
+                    service(other, &["db", "search"], None),
+                ],
+            );
+            if is_on_both {
+                front.endpoints.push(endpoint(own, 1, "10.0.1.41", true));
+                front.services.push(service(own, &["db"], None));
+            }
+            let back = overlay(
+                "back",
+                "10.0.2.0",
+                vec![endpoint(own, 1, "10.0.2.41", true)],
+                vec![service(own, &["db"], None)],
+            );
+
+            let network_map = NetworkMap {
+                networks: vec![front, back],
+                ..network_map()
+            };
+            let dns = TaskDns {
+                hostname: "web".to_owned(),
+                address: ip("172.30.0.2"),
+                places: vec![place("front", "10.0.1.21"), place("back", "10.0.2.21")],
+                in_bridge: false,
+                on_lan: None,
+                resolvers: Vec::new(),
+                links: Vec::new(),
+            };
+            let zone = Zone {
+                network_map: &network_map,
+                dns: &dns,
+            };
+
+            let only = |address| {
+                crate::zone::Lookup::Addresses(vec![crate::zone::Addresses {
+                    ipv4: ip(address),
+                    ipv6: None,
+                }])
+            };
+            assert_eq!(
+                zone.forward("db"),
+                only(if is_on_both { "10.0.1.41" } else { "10.0.2.41" })
+            );
+            assert_eq!(zone.forward("search"), only("10.0.1.31"));
+        }
+    }
+}
