@@ -24,6 +24,8 @@ pub struct ShareStatus {
     pub options: String,
     /// The apps and containers that mount it.
     pub users: Vec<String>,
+    /// True if it has a place of backups.
+    pub has_backups: bool,
     /// The boards that need it and can't use it, by their names.
     pub faults: BTreeMap<String, ShareFault>,
 }

@@ -70,7 +70,7 @@ fn block(kind: &CodeBlockKind<'_>, marker: Option<&str>, text: String) -> Result
     Ok(match (language, marker.transpose()?) {
         ("sh", None) => lines(Item::Run),
         ("sh", Some(("not run", _))) => lines(Item::Check),
-        ("yaml" | "toml" | "json" | "ini", None) => Vec::new(),
+        ("yaml" | "toml" | "json" | "ini" | "text" | "dockerfile" | "bash", None) => Vec::new(),
         ("yaml" | "toml" | "json", Some(("file", name))) => vec![Item::File {
             name: name.to_owned(),
             text,

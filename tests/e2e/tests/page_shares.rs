@@ -175,7 +175,8 @@ fn files_are_on_the_server(lab: &Lab, browser: &mut Browser, nas: &Path) -> Resu
     )
     .ok()?;
     contains(&fs::read_to_string(nas.join("album/cover.txt"))?, "blue")?;
-    bramble(lab.board(2), &["files", "rm", "music:/album/cover.txt"]).ok()?;
+    let deleted = bramble(lab.board(2), &["files", "rm", "music:/album/cover.txt"]);
+    contains(&deleted.stderr, "No undo is possible")?;
     ensure!(
         !nas.join("album/cover.txt").exists(),
         "the file is still on the server"

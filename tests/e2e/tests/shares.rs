@@ -62,6 +62,15 @@ fn the_share_follows_its_task(lab: &Lab, project: &Project<'_>, nas: &Path) -> R
     project.app("deploy album --yes").ok()?;
     sees(project, "old")?;
 
+    // No container follows another to its board for a share.
+    let run = "run -v photos:/photos -e constraint:node==board";
+    docker(
+        board,
+        &format!("{run}-1 --detach --name viewer busybox sleep 9999"),
+    )?;
+    docker(board, &format!("{run}-2 --rm busybox cat /photos/where"))?;
+    docker(board, "rm --force viewer")?;
+
     let first = running(board, "album_web")?[0]["NodeID"].clone();
     let node = first.as_str().unwrap_or_default();
     docker(board, &format!("node update --availability drain {node}"))?;

@@ -202,8 +202,15 @@ fn a_silent_server_stops_apps_only_in_an_outage() -> Result<()> {
         }
         nut.stop_server();
         is_told(lab, "has been silent since the power failed")?;
-        until(lab, first, "ps --quiet --filter name=shop_", str::is_empty)?;
-        lab.wait_for("PostgreSQL's stop", TIMEOUT, || Ok(shop.notes().err()))?;
+
+        // Until its stop has ended, the database counts as running, and the web service would not wait for it.
+        for board in lab.boards() {
+            lab.wait_for("the board's stop", TIMEOUT, || {
+                Ok(fs::read_to_string(board.log())?
+                    .contains("ready to lose its power")
+                    .then_some(()))
+            })?;
+        }
 
         bramble(first, &["ups", "resume"]).ok()?;
         shop.has_started(2)

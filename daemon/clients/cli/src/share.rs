@@ -175,6 +175,11 @@ async fn set(api_client: &ApiClient, name: &str, wish: &ShareWish, force: bool) 
 
     println!("{}\n", results(&report));
     println!("Saved the share {name}.{}", caveat(&report));
+    if report.share.has_backups && wish.address.is_some() {
+        eprintln!(
+            "warning: backups go to {name}, and fail unless the new address has their folder. Check with bramble backup ls."
+        );
+    }
     if !report.share.users.is_empty() {
         println!(
             "If it has changed, these apps restart: {}.",

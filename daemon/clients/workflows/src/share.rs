@@ -36,6 +36,7 @@ pub fn state(share: &ShareStatus) -> &'static str {
         Some(ShareFaultKind::Path) => "path not found",
         Some(ShareFaultKind::Access) => "access refused",
         Some(ShareFaultKind::Version | ShareFaultKind::Other) => "can't be mounted",
+        None if share.has_backups => "has backups",
         None if share.users.is_empty() => "not in use",
         None => "in use",
     }

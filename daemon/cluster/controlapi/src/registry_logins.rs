@@ -23,6 +23,16 @@ pub(crate) fn set(view: &View, id: &str, spec: SecretSpec, now: Timestamp) -> Re
 
 /// Removes any secret. A login takes its copies along.
 pub(crate) fn remove_secret(view: &View, id: &str) -> Result<Transaction, Error> {
+    if view
+        .secret(&id.into())
+        .is_some_and(|old| old.spec.name == model::ups::SECRET)
+    {
+        return Err(Error::Conflict(
+            "this secret is the login of the UPS: change it with bramble ups set, or bramble ups rm"
+                .to_owned(),
+        ));
+    }
+
     let mut transaction = secrets_configs::remove::<Secret>(view, id)?;
     if let Some(old) = view
         .secret(&id.into())

@@ -33,7 +33,7 @@ pub(super) fn stay(view: &View, spec: &mut ServiceSpec, node: Option<NodeId>) {
 fn home(view: &View, task: &TaskSpec) -> Option<NodeId> {
     let is_replicated = |name: &&str| view.volumes().any(|volume| volume.spec.name == **name);
     task.volumes()
-        .filter(|name| !is_replicated(name))
+        .filter(|name| !is_replicated(name) && view.share(name).is_none())
         .find_map(|named| {
             let has = |node: &Node| {
                 let copy = view

@@ -8,6 +8,15 @@ use model::{ConditionKind, Labels, ShareFault, ShareFaultKind, ShareSource};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 
+/// Only a swarm has shares, and a swarm has a name.
+fn swarm(seed: u64) -> Home {
+    let mut home = Home::new(seed, None);
+    let mut cluster = (**home.simulated.view.cluster().unwrap()).clone();
+    cluster.spec.name = Some("home".to_owned());
+    home.simulated.commit(state::Transaction::new().update(cluster));
+    home
+}
+
 fn source(device: &str) -> ShareSource {
     ShareSource {
         kind: "nfs".to_owned(),
@@ -50,7 +59,7 @@ pub fn move_nas(home: &mut Home, rng: &mut StdRng) {
 
 #[test]
 fn a_share_follows_new_options_and_rollbacks_but_not_an_old_file() {
-    let home = &mut Home::new(1, None);
+    let home = &mut swarm(1);
     spec::create(&mut home.simulated, "player", &["nfs=films@nas:/flims"]);
     home.pass(5);
     assert_eq!(address(home, "films").unwrap(), "nas:/flims");
@@ -71,7 +80,7 @@ fn a_share_follows_new_options_and_rollbacks_but_not_an_old_file() {
 
 #[test]
 fn no_app_takes_a_share_away_from_another() {
-    let home = &mut Home::new(2, None);
+    let home = &mut swarm(2);
     spec::create(&mut home.simulated, "player", &["nfs=films@nas:/films"]);
     home.pass(5);
     spec::create(&mut home.simulated, "stranger", &["nfs=films@other:/films"]);
@@ -98,7 +107,7 @@ fn no_app_takes_a_share_away_from_another() {
 
 #[test]
 fn a_volume_of_an_earlier_release_becomes_a_share_that_binds_no_task() {
-    let home = &mut Home::new(3, None);
+    let home = &mut swarm(3);
     home.simulated
         .disks
         .unshared
@@ -106,7 +115,11 @@ fn a_volume_of_an_earlier_release_becomes_a_share_that_binds_no_task() {
     home.pass(5);
     assert_eq!(address(home, "films").unwrap(), "nas:/films");
 
-    spec::create(&mut home.simulated, "player", &["mount=films"]);
+    spec::create(
+        &mut home.simulated,
+        "player",
+        &["replicas=1", "image=ok", "mount=films"],
+    );
     home.until("the player", |home| !home.running("player").is_empty());
     let first = home.board_of("player");
     home.simulated.board_is(first, model::NodeState::Down);
@@ -119,7 +132,7 @@ fn a_volume_of_an_earlier_release_becomes_a_share_that_binds_no_task() {
 
 #[test]
 fn a_name_with_two_meanings_becomes_no_share_until_the_owner_decides() {
-    let home = &mut Home::new(4, None);
+    let home = &mut swarm(4);
     let all = &mut home.simulated.disks;
     all.unshared
         .insert((node_id(1), "films".to_owned()), source("nas:/films"));
@@ -147,7 +160,7 @@ fn a_name_with_two_meanings_becomes_no_share_until_the_owner_decides() {
 
 #[test]
 fn a_nas_that_is_away_is_one_condition() {
-    let home = &mut Home::new(5, None);
+    let home = &mut swarm(5);
     spec::create(
         &mut home.simulated,
         "player",

@@ -8,6 +8,10 @@ use serde::{Deserialize, Serialize};
 pub const CONCEALED_PASSWORD: &str = "********";
 /// The options whose value is a password. Ceph calls it a secret.
 const PASSWORD_OPTIONS: [&str; 3] = ["password=", "pass=", "secret="];
+/// SMB's password for the time of a change. A share has only one password.
+const SECOND_PASSWORD_OPTIONS: [&str; 2] = ["password2=", "pass2="];
+/// Options of /etc/fstab that are not meant for the kernel.
+const OF_FSTAB: [&str; 6] = ["_netdev", "auto", "noauto", "nofail", "user", "users"];
 /// The longest address, user name, password or list of options, in bytes. The kernel takes one page of options.
 const MAX_TEXT: usize = 1024;
 /// The versions of NFS that are tried in turn if the owner names none.
@@ -109,7 +113,15 @@ pub fn conceal_mount_options(text: &str) -> String {
 }
 
 fn password_of(word: &str) -> Option<&str> {
-    PASSWORD_OPTIONS.iter().find_map(|key| word.strip_prefix(key))
+    let mut keys = PASSWORD_OPTIONS.iter().chain(&SECOND_PASSWORD_OPTIONS);
+    keys.find_map(|key| word.strip_prefix(key))
+        .or_else(|| Some(login_of(word)?.1))
+}
+
+/// The parts of `user=anna%sesame`, an old form of mount.cifs.
+fn login_of(word: &str) -> Option<(&str, &str)> {
+    word.split_once('%')
+        .filter(|_| ["user", "username"].contains(&key_of(word)))
 }
 
 fn key_of(word: &str) -> &str {
@@ -132,10 +144,17 @@ impl ShareSource {
             return None;
         }
 
-        let (passwords, others): (Vec<_>, Vec<_>) = source
+        let (mut passwords, mut others): (Vec<_>, Vec<_>) = source
             .words()
             .into_iter()
             .partition(|word| password_of(word).is_some());
+        passwords.sort_by_key(|word| SECOND_PASSWORD_OPTIONS.iter().all(|key| !word.starts_with(key)));
+        others.extend(
+            passwords
+                .iter()
+                .filter_map(|word| Some(login_of(word)?.0.to_owned())),
+        );
+
         if let Some(password) = passwords.last().and_then(|word| password_of(word)) {
             source.password = Some(Hidden::new(password.to_owned()));
             source.options = others.join(",");
@@ -232,6 +251,11 @@ impl ShareSource {
         self.option(&["username", "user"]).filter(|user| !user.is_empty())
     }
 
+    /// True if an option names a file of credentials, which only the program mount.cifs would read.
+    pub fn has_credentials_file(&self) -> bool {
+        self.option(&["credentials", "cred"]).is_some()
+    }
+
     /// The version of the protocol, if an option names it.
     pub fn version(&self) -> Option<String> {
         self.option(&["vers", "nfsvers"])
@@ -321,6 +345,10 @@ impl ShareWish {
             }
         }
 
+        if self.user.as_ref().is_some_and(|user| user.contains('%')) {
+            return Err("a user's name can't have a %: give the password by itself".to_owned());
+        }
+
         let mut source = before.cloned().unwrap_or_default();
         let (mut server, mut user) = (source.server(), source.user());
         let mut port = None;
@@ -344,7 +372,8 @@ impl ShareWish {
         }
 
         if let Some(options) = &self.options {
-            let words = split_mount_options(options);
+            let mut words = split_mount_options(options);
+            words.retain(|word| !OF_FSTAB.contains(&word.as_str()) && !word.starts_with("x-"));
             if words
                 .iter()
                 .any(|word| password_of(word).is_some() || key_of(word) == "credentials")
@@ -484,6 +513,33 @@ impl Address {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_form_of_a_password_stays_in_the_options() {
+        for given in [
+            "user=anna%sesame",
+            "user=anna,password=sesame,password2=other",
+            "user=anna,pass2=other,pass=sesame",
+        ] {
+            let options = [("type", "cifs"), ("device", "//nas/films"), ("o", given)];
+            let source = ShareSource::of_options(
+                &options
+                    .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                    .into(),
+            )
+            .unwrap();
+            assert_eq!(
+                (
+                    source.options.as_str(),
+                    source.password.unwrap().reveal().as_str()
+                ),
+                ("user=anna", "sesame")
+            );
+
+            let shown = conceal_mount_options(given);
+            assert!(!shown.contains("sesame") && !shown.contains("other"), "{shown}");
+        }
+    }
 
     fn of(kind: &str, device: &str, options: &str) -> Option<ShareSource> {
         let all = [("type", kind), ("device", device), ("o", options)];

@@ -82,6 +82,11 @@ impl Device {
         self.flags.contains(MsFlags::MS_BIND).then_some(self.source)
     }
 
+    /// True with the option `ro`.
+    pub fn is_read_only(&self) -> bool {
+        self.flags.contains(MsFlags::MS_RDONLY)
+    }
+
     /// The server of a Windows share (`//nas/films`) whose options name no address: the kernel does not look the name up.
     fn share_server(&self) -> Option<&str> {
         let is_address = |word: &String| word.starts_with("addr=") || word.starts_with("ip=");

@@ -188,6 +188,25 @@ impl Volumes {
         Ok(any)
     }
 
+    /// The names of the volumes that have the mount option `ro`.
+    ///
+    /// # Errors
+    /// If the daemon is ending.
+    pub async fn read_only_among(&self, uses: &[Use]) -> Result<Vec<String>, Error> {
+        let mut names: Vec<String> = uses.iter().map(|used| used.name.clone()).collect();
+        if names.is_empty() {
+            return Ok(names);
+        }
+
+        let this = self.clone();
+        run_blocking(move || {
+            let device = |name: &String| device::read(&this.known_metadata(name).options?).ok();
+            names.retain(|name| device(name).is_some_and(|device| device.is_read_only()));
+            names
+        })
+        .await
+    }
+
     /// Does some work with files that may be on servers.
     ///
     /// # Errors

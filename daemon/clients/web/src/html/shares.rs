@@ -35,7 +35,7 @@ pub(super) fn is_about_shares(condition: &Condition) -> bool {
 fn state_of(share: &ShareStatus) -> Markup {
     let level = if !share.faults.is_empty() {
         Level::Bad
-    } else if share.users.is_empty() {
+    } else if share.users.is_empty() && !share.has_backups {
         Level::Quiet
     } else {
         Level::Well
@@ -130,12 +130,13 @@ fn actions(share: &ShareStatus) -> Markup {
         html! { button name="act" value="check" { "Try it from every board" } div data-result data-own {} };
     let change = html! {
         @if !share.users.is_empty() { p { "The apps that use the share restart." } }
+        @if share.has_backups { p { "Backups go to this share. Before you change its address, copy their folder to the new place." } }
         (settings(share))
     };
     html! {
         (target.form("check-share", "fields", check))
         (fold("change-share", "Change …", target.fields("change-share-form", change, ("change", "Try and save"))))
-        @if share.users.is_empty() {
+        @if share.users.is_empty() && !share.has_backups {
             (target.confirm("remove-share", "The cluster forgets the share. Its files stay on the server.", ("remove", "Remove the share")))
         }
     }

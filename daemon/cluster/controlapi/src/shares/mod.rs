@@ -141,6 +141,7 @@ pub(crate) fn status(cluster: &ClusterView, name: &str, source: &ShareSource) ->
         has_password: source.password.is_some(),
         options: source.options.clone(),
         users: users(&cluster.view, name),
+        has_backups: crate::backup_places::check_not_on_share(&cluster.view, name).is_err(),
         faults: faults(cluster, name),
     }
 }

@@ -3,34 +3,39 @@
 use super::RestoreInput;
 use management::{OperationSpec, RestoreNotice, RestoreNoticeKind, RestorePlan};
 use model::errdefs::{Error, Reason};
-use model::{IntendedAction, LocalVolume, NodeId, Notice, SET_ASIDE_DAYS, VolumeOutlook, notice};
+use model::{Contents, IntendedAction, LocalVolume, NodeId, Notice, SET_ASIDE_DAYS, VolumeOutlook, notice};
 
 /// A question to the board that has a volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Question {
     /// The volume.
     pub volume: String,
-    /// The board; none for a replicated volume that is closed.
+    /// The board; none for a replicated volume that is closed, and for a volume on a server.
     pub node: Option<NodeId>,
+    /// True of a volume on a server.
+    pub is_remote: bool,
     /// The action.
     pub action: IntendedAction,
 }
 
 /// The question about a volume; none if no board has the volume.
 pub fn question(input: &RestoreInput, volume: &str, action: IntendedAction) -> Option<Question> {
+    let local = input.local_volume(volume);
+    let home = local.and_then(LocalVolume::home);
+    let mut copies = local.into_iter().flat_map(|local| &local.copies);
+    let is_remote = action == IntendedAction::FileChange
+        && home.is_none()
+        && copies.any(|copy| copy.contents == Contents::Remote);
+
     let node = match input.replicated_volume(volume) {
         Some(replicated) => replicated.writer.clone(),
-        None => Some(
-            input
-                .local_volume(volume)
-                .and_then(LocalVolume::home)?
-                .node
-                .clone(),
-        ),
+        None if is_remote => None,
+        None => Some(home?.node.clone()),
     };
     Some(Question {
         volume: volume.to_owned(),
         node,
+        is_remote,
         action,
     })
 }
@@ -61,6 +66,7 @@ pub fn questions(input: &RestoreInput, plan: &RestorePlan) -> Vec<Question> {
         Question {
             volume: volume.clone(),
             node: replicated.map_or_else(|| Some(node.clone()), |replicated| replicated.writer.clone()),
+            is_remote: false,
             action,
         }
     };
@@ -82,6 +88,7 @@ pub fn notices(answers: &[(Question, Option<Result<VolumeOutlook, Error>>)]) -> 
             Some(Ok(outlook)) => outlook.obstacle.as_deref(),
             Some(Err(error)) if error.is(Reason::UnknownRoute) => Some("its board runs an older release"),
             Some(Err(_)) => Some("its board does not answer"),
+            None if question.is_remote => Some("its files are on a server"),
             None => Some("it is a replicated volume"),
         };
         match obstacle {
@@ -140,6 +147,7 @@ mod tests {
     fn a_question_counts_the_files_and_names_each_volume_without_an_undo() {
         let answer = |volume: &str, answer| {
             let question = Question {
+                is_remote: false,
                 volume: volume.to_owned(),
                 node: None,
                 action: IntendedAction::Removal,

@@ -10,7 +10,15 @@ pub(super) fn consequences(change: &Proposal<'_>, one: &Written<'_>) -> Vec<Cons
         if had.any(|(other, before, _)| other == name && before == source) {
             return None;
         }
-        let (verdict, text) = judge(change, name, &model::ShareSource::address(&source))?;
+        let without_login = || {
+            let text = format!(
+                "boards read no file of credentials, so volume {name} is mounted as a guest. Add it as a share instead (bramble share add \
+                 {name} ADDRESS --user USER), and make the volume external"
+            );
+            model::ShareSource::has_credentials_file(&source).then_some((Verdict::Caution, text))
+        };
+        let (verdict, text) =
+            judge(change, name, &model::ShareSource::address(&source)).or_else(without_login)?;
         Some(one.consequence(ConsequenceKind::ShareOptions, verdict, name, text))
     };
     declared_by(one.new).filter_map(of_mount).collect()

@@ -77,6 +77,12 @@ impl Container {
         uses.iter_mut().for_each(|used| set_owner(used, &user));
         Box::pin(self.acquire_volumes(uses.clone(), layers)).await?;
         Box::pin(self.engine.volumes.begin_checks(self.lasting_data(&uses))).await;
+
+        keep_read_only(
+            &mut task,
+            &Box::pin(self.engine.volumes.read_only_among(&uses)).await?,
+        );
+        let container = task.spec.container_spec.as_ref().unwrap_or(&default);
         let (mounted, copies) = self.secrets_and_configs(container);
         give_to(&user, copies).await?;
         let mounted_images = Box::pin(self.hold_mounted_images(container)).await?;
@@ -260,6 +266,12 @@ impl Container {
             snapshot_key: self.id.clone(),
             ..Record::default()
         };
+        let has_share = self
+            .task
+            .spec
+            .volumes()
+            .any(|name| self.engine.volumes.share(name).is_some());
+
         let mut containers = self.engine.client.containers();
         let request = CreateContainerRequest {
             container: Some(record.clone()),
@@ -267,8 +279,8 @@ impl Container {
         let created = ignore_exists(containers.create(request).await).map_err(status_error("container"))?;
         if created.is_some() {
             self.publish("create", &[]);
-        } else if self.task.is_standalone() || !self.options.devices.is_empty() {
-            // What is wanted of it, or the numbers of its devices, may have changed.
+        } else if self.task.is_standalone() || !self.options.devices.is_empty() || has_share {
+            // What is wanted of it, the numbers of its devices, or a share's option `ro` may have changed.
             let request = UpdateContainerRequest {
                 container: Some(record),
                 update_mask: Some(FieldMask {
@@ -355,6 +367,16 @@ fn root(layers: LocalLayers) -> RootFs {
     RootFs {
         layers,
         ..RootFs::default()
+    }
+}
+
+/// crun remounts each bind mount with the spec's flags, which would make a volume with the option `ro` writable.
+fn keep_read_only(task: &mut Task, volumes: &[String]) {
+    let containers = task.spec.container_spec.iter_mut();
+    for mount in containers.flat_map(|container| container.mounts.iter_mut().flatten()) {
+        if mount.source.as_ref().is_some_and(|name| volumes.contains(name)) {
+            mount.read_only = Some(true);
+        }
     }
 }
 

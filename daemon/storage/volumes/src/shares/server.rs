@@ -145,10 +145,12 @@ pub(super) fn refusal(source: &ShareSource, error: Errno) -> ShareFault {
         ),
         (ShareProtocol::Smb, Errno::EACCES | Errno::EPERM | Errno::EKEYEXPIRED | Errno::EKEYREVOKED) => (
             ShareFaultKind::Access,
-            format!(
-                "{server} refuses the user {}: the password is wrong, or the user may not use {address}",
-                source.user().as_deref().unwrap_or("guest")
-            ),
+            match source.user().filter(|user| user != "guest") {
+                Some(user) => format!(
+                    "{server} refuses the user {user}: the password is wrong, or the user may not use {address}"
+                ),
+                None => format!("{server} admits no guest to {address}: give a user and a password"),
+            },
         ),
         // The kernel does not tell a server that hangs up on a version from one that is silent.
         (ShareProtocol::Smb, Errno::EHOSTDOWN | Errno::ECONNABORTED | Errno::ECONNRESET) => (
