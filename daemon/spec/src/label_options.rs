@@ -125,6 +125,11 @@ impl LabelOptions {
     /// [`LabelOptionError`] as for [`Self::of`], and for an option that would have no effect.
     pub fn of_service(spec: &ServiceSpec) -> Result<Self, LabelOptionError> {
         let options = Self::of(&spec.labels)?;
+        if let Some((label, problem)) = crate::hints::invalid(&spec.labels) {
+            let label = label.to_owned();
+            return Err(LabelOptionError { label, problem });
+        }
+
         let refuse = |name: &str, problem: &str| {
             Err(LabelOptionError {
                 label: format!("{PREFIX}{name}"),

@@ -30,6 +30,7 @@ mod data_mounts;
 mod data_safety;
 mod dirty;
 mod filters;
+mod hints;
 mod host_options;
 mod image_change;
 mod image_volumes;
@@ -60,6 +61,7 @@ pub use data_safety::{
 };
 pub use dirty::{is_dirty, touches_tasks};
 pub use filters::{Filters, Names};
+pub use hints::{AWAKE_LABEL, MEMORY_LABEL, OPTIONAL_LABEL, estimated_memory, is_optional};
 pub use host_options::{HostOptions, NamespaceMode};
 pub use image_change::ImageChanges;
 pub use image_volumes::{MAX_IMAGE_VOLUMES, keeps_image_volumes, missing_image_volumes, named_image_volumes};

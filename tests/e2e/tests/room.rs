@@ -57,7 +57,7 @@ fn a_crowded_board_gets_relief() -> Result<()> {
 }
 
 /// A cluster whose boards have so many MiB each, and have reported that.
-fn boards_with(name: &str, sizes: &[u64]) -> Result<Lab> {
+pub fn boards_with(name: &str, sizes: &[u64]) -> Result<Lab> {
     let lab = Lab::prepare(name, sizes.len())?;
     for (board, size) in lab.boards().iter().zip(sizes) {
         board.cap_memory(*size)?;

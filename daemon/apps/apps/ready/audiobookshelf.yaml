@@ -17,7 +17,9 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:80
-      resources: { reservations: { memory: 192M } }
+        com.bramble.memory: 192M
+        # Podcasts are fetched on the hour, or at midnight.
+        com.bramble.awake: 23:50-00:30 ${TZ}
 volumes:
   config:
   metadata:

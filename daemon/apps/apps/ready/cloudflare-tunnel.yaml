@@ -16,4 +16,4 @@ services:
         bramble.update: notify
         # Without this label, the tunnel's clients would count as the LAN, and reach every route.
         bramble.tunnel: "true"
-      resources: { reservations: { memory: 48M } }
+        com.bramble.memory: 48M

@@ -40,7 +40,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:3000
-      resources: { reservations: { memory: 256M } }
+        com.bramble.memory: 256M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

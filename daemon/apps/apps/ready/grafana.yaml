@@ -18,7 +18,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:3000
-      resources: { reservations: { memory: 512M } }
+        com.bramble.memory: 512M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

@@ -20,7 +20,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:80
-      resources: { reservations: { memory: 96M } }
+        com.bramble.memory: 96M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   config:

@@ -26,7 +26,7 @@ services:
       labels:
         bramble.update: notify
         bramble.page: "http://:8123/"
-      resources: { reservations: { memory: 512M } }
+        com.bramble.memory: 512M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   config:

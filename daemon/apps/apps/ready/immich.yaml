@@ -21,7 +21,9 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:2283
-      resources: { reservations: { memory: 1280M } }
+        com.bramble.memory: 1280M
+        # At midnight, Immich empties its trash and makes memories.
+        com.bramble.awake: 23:50-00:30 ${TZ}
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
   # Finds faces and objects. It holds no data, so it runs on any board that has room.
   learning:
@@ -31,7 +33,6 @@ services:
     labels:
       # The models are downloaded again when they are needed.
       bramble.backup.exclude: /cache
-    # The server works without this service, and gets its memory first on a board that is too small for both.
     depends_on: [server]
     # The image has its own test.
     healthcheck:
@@ -42,7 +43,8 @@ services:
       labels:
         bramble.update: notify
         bramble.volume_affinity: "false"
-      resources: { reservations: { memory: 1536M } }
+        com.bramble.optional: "true"
+        com.bramble.memory: 1536M
   queue:
     image: valkey/valkey:9-alpine
     volumes:
@@ -55,7 +57,7 @@ services:
     deploy:
       labels:
         bramble.update: notify
-      resources: { reservations: { memory: 32M } }
+        com.bramble.memory: 32M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
   database:
     image: ghcr.io/immich-app/postgres:14-vectorchord0.4.3-pgvectors0.2.0
@@ -82,7 +84,7 @@ services:
     deploy:
       labels:
         bramble.update: notify
-      resources: { reservations: { memory: 1024M } }
+        com.bramble.memory: 1024M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   library:

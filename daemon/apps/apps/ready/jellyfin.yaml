@@ -24,8 +24,9 @@ services:
       - media:/media:ro
     labels:
       bramble.backup.exclude: /cache
-    # The image has its own test. The first start creates a database, which is slow on an SD card.
+    # The first start creates a database, which is slow on an SD card. Meanwhile /health answers "Degraded", which the image's own test accepts.
     healthcheck:
+      test: [CMD-SHELL, 'curl --noproxy localhost -fsS http://localhost:8096/health | grep -qx Healthy']
       timeout: 20s
       retries: 5
       start_period: 10m
@@ -33,7 +34,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:8096
-      resources: { reservations: { memory: 512M } }
+        com.bramble.memory: 512M
 volumes:
   config:
   cache:

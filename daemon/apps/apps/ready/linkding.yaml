@@ -16,7 +16,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:9090
-      resources: { reservations: { memory: 192M } }
+        com.bramble.memory: 192M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

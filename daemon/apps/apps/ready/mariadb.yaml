@@ -27,7 +27,7 @@ services:
     deploy:
       labels:
         bramble.update: notify
-      resources: { reservations: { memory: 256M } }
+        com.bramble.memory: 256M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

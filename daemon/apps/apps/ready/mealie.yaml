@@ -16,7 +16,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:9000
-      resources: { reservations: { memory: 384M } }
+        com.bramble.memory: 384M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

@@ -20,7 +20,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:8080
-      resources: { reservations: { memory: 48M } }
+        com.bramble.memory: 48M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
   database:
     image: postgres:17
@@ -44,7 +44,7 @@ services:
     deploy:
       labels:
         bramble.update: notify
-      resources: { reservations: { memory: 96M } }
+        com.bramble.memory: 96M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   database:

@@ -35,7 +35,7 @@ services:
     deploy:
       labels:
         bramble.update: notify
-      resources: { reservations: { memory: 16M } }
+        com.bramble.memory: 16M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

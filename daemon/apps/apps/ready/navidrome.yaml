@@ -20,7 +20,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:4533
-      resources: { reservations: { memory: 128M } }
+        com.bramble.memory: 128M
 volumes:
   data:
   # A share on a NAS, or else the shared folder of the app samba.

@@ -15,13 +15,13 @@ services:
       APACHE_DISABLE_REWRITE_IP: "1"
       TRUSTED_PROXIES: 10.0.0.0/8 172.30.0.0/16
     # The image reads NEXTCLOUD_TRUSTED_DOMAINS only at the installation, and Nextcloud would refuse a new address or a second name.
-    # The proxy passes on only the route's own names.
+    # The proxy passes on only the route's own names. The command fails after an interrupted installation, which must not end the container.
     entrypoint:
       - /bin/sh
       - -ec
       - |
         hook=/docker-entrypoint-hooks.d/before-starting/address.sh
-        printf '%s\n' '#!/bin/sh' 'php /var/www/html/occ config:system:set trusted_domains 1 --value="*"' >$$hook
+        printf '%s\n' '#!/bin/sh' 'php /var/www/html/occ config:system:set trusted_domains 1 --value="*" || true' >$$hook
         chmod 755 $$hook
         exec /entrypoint.sh apache2-foreground
     volumes:
@@ -37,7 +37,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:80
-      resources: { reservations: { memory: 512M } }
+        com.bramble.memory: 512M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
   # Nextcloud's background jobs.
   cron:
@@ -50,7 +50,7 @@ services:
     deploy:
       labels:
         bramble.update: notify
-      resources: { reservations: { memory: 64M } }
+        com.bramble.memory: 64M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
   database:
     image: postgres:17
@@ -74,7 +74,7 @@ services:
     deploy:
       labels:
         bramble.update: notify
-      resources: { reservations: { memory: 192M } }
+        com.bramble.memory: 192M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   files:

@@ -39,7 +39,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:80
-      resources: { reservations: { memory: 48M } }
+        com.bramble.memory: 48M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

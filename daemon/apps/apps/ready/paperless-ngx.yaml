@@ -33,7 +33,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:8000
-      resources: { reservations: { memory: 1024M } }
+        com.bramble.memory: 1024M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
   queue:
     image: valkey/valkey:9-alpine
@@ -47,7 +47,7 @@ services:
     deploy:
       labels:
         bramble.update: notify
-      resources: { reservations: { memory: 32M } }
+        com.bramble.memory: 32M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

@@ -28,7 +28,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:2342
-      resources: { reservations: { memory: 2048M } }
+        com.bramble.memory: 2048M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   originals:

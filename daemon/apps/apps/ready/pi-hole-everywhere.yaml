@@ -29,6 +29,6 @@ services:
       labels:
         bramble.update: notify
         bramble.page: "http://:${PORT}/admin/"
-      resources: { reservations: { memory: 128M } }
+        com.bramble.memory: 128M
 volumes:
   data:

@@ -27,7 +27,7 @@ services:
         bramble.update: notify
         bramble.route: ${ADDRESS}:80
         bramble.page: "http://:${PORT:-80}/admin/"
-      resources: { reservations: { memory: 128M } }
+        com.bramble.memory: 128M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

@@ -24,7 +24,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:5232
-      resources: { reservations: { memory: 64M } }
+        com.bramble.memory: 64M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

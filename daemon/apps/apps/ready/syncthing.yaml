@@ -32,7 +32,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:8384
-      resources: { reservations: { memory: 128M } }
+        com.bramble.memory: 128M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

@@ -20,7 +20,7 @@ services:
       labels:
         bramble.update: notify
         bramble.route: ${ADDRESS}:8080
-      resources: { reservations: { memory: 128M } }
+        com.bramble.memory: 128M
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:
   data:

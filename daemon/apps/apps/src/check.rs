@@ -19,6 +19,8 @@ use management::{Consequence, ConsequenceKind, Verdict};
 use model::errdefs::Error;
 use std::collections::BTreeSet;
 
+const LFS_POINTER: &str = "version https://git-lfs.github.com/spec/";
+
 /// The result of a check.
 #[derive(Default)]
 pub struct Check {
@@ -381,6 +383,16 @@ impl Check {
             if file.is_some() && loaded.missing.contains(path) {
                 let text = format!(
                     "{} is kept as a secret file, so no service gets variables from it. Put the variables into an env_file of their own.",
+                    paths::shown(path)
+                );
+                self.problems.push(Problem::new(Severity::Warning, line, text));
+            }
+            if file
+                .and_then(|file| file.text())
+                .is_some_and(|text| text.starts_with(LFS_POINTER))
+            {
+                let text = format!(
+                    "{} is only a pointer of Git LFS, without the file's content. Put the file into a volume or an image.",
                     paths::shown(path)
                 );
                 self.problems.push(Problem::new(Severity::Warning, line, text));

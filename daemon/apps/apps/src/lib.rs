@@ -35,6 +35,7 @@ mod loader;
 mod loader_errors;
 mod names;
 mod new_volumes;
+mod optional;
 mod paths;
 mod plan;
 mod problem;

@@ -312,3 +312,35 @@ fn a_forecast_names_the_board_that_the_app_then_gets() {
     cluster.create("huge", &[&reserves(900)]);
     assert_eq!(cluster.fit("huge"), None);
 }
+
+#[test]
+fn a_slot_keeps_its_reservation_while_its_successor_waits_for_a_dependency() {
+    let mut cluster = Cluster::new(&[1000]);
+    cluster.create("shop_db", &[&reserves(100), "mount=rows"]);
+    cluster.create("shop_web", &[&reserves(400), "mount=files", AFTER_DB]);
+    cluster.measure(&[]);
+    cluster.create("waiting", &[&reserves(700)]);
+    assert_eq!(cluster.boards(&["shop_db", "shop_web", "waiting"]), "1 1 ");
+
+    // The database stays away, and the web service's next task can't be placed.
+    spec::change(&mut cluster.simulated, "shop_db", &["replicas=0"]);
+    let web = cluster.simulated.tasks(&"shop_web".into()).remove(0);
+    cluster.simulated.fail(&web.id);
+    assert_eq!(cluster.boards(&["shop_web", "waiting"]), " ");
+
+    spec::change(&mut cluster.simulated, "shop_web", &["replicas=0"]);
+    assert_eq!(cluster.boards(&["waiting"]), "1");
+}
+
+#[test]
+fn an_estimate_counts_until_the_service_has_a_peak() {
+    let mut cluster = Cluster::new(&[1000, 900]);
+    cluster.create("large", &[ON_1, "label:com.bramble.memory=700M"]);
+    assert_eq!(cluster.boards(&["large"]), "1");
+    cluster.create("first", &["mount=one"]);
+    assert_eq!(cluster.boards(&["first"]), "2");
+
+    cluster.measure(&[("large", 10), ("first", 400)]);
+    cluster.create("second", &["mount=two"]);
+    assert_eq!(cluster.boards(&["second"]), "1");
+}

@@ -6,7 +6,7 @@ use crate::data::{self, Places};
 use crate::image_volumes::ImageVolumes;
 use crate::plan::{self, Action};
 use crate::problem::{Problem, Severity, has_error};
-use crate::{capacity, conflicts, disks, images, import, kept, review, versions};
+use crate::{capacity, conflicts, disks, images, import, kept, optional, review, versions};
 use client::ApiClient;
 use model::errdefs::Error;
 
@@ -19,9 +19,14 @@ impl Check {
     ) -> Result<(), Error> {
         self.cluster.add_external_configs(api, &self.wanted).await?;
         self.keep_settings();
+        self.problems
+            .extend(optional::keep_off(&mut self.wanted.services, &self.cluster));
         // A copy of the project in another folder must find the same data.
         if let Some(newest) = self.cluster.versions.first() {
             self.source.place.clone_from(&newest.source.place);
+        }
+        if let Some(context) = &self.import {
+            context.anticipate(app, &mut self.cluster, &mut self.wanted);
         }
         self.problems.extend(crate::shared_folders::share(
             app,
@@ -29,9 +34,6 @@ impl Check {
             &mut self.wanted,
             &self.cluster,
         ));
-        if let Some(context) = &self.import {
-            context.anticipate(app, &mut self.cluster, &mut self.wanted.external_volumes);
-        }
         let importing = self.import.is_some().then_some(app);
         self.problems
             .extend(Box::pin(import::refusal(api, &self.wanted, importing)).await?);
@@ -93,9 +95,26 @@ impl Check {
                 self.problems
                     .extend(disks::shortage(api, &self.wanted.services, &self.cluster).await);
             }
-            Box::pin(review::add(api, self, &before)).await?;
+            Box::pin(self.review(api, app, &before)).await?;
         }
         Ok(())
+    }
+
+    /// Adds the leader's review. An app that does not fit is planned again, without its optional services.
+    async fn review(&mut self, api: &ApiClient, app: &str, before: &Places) -> Result<(), Error> {
+        let earlier = self.problems.len();
+        if review::add(api, self, before).await? {
+            return Ok(());
+        }
+        let notes = optional::make_room(&mut self.wanted.services);
+        if notes.is_empty() {
+            return Ok(());
+        }
+
+        self.problems.truncate(earlier);
+        self.problems.extend(notes);
+        self.plan = plan::plan(app, &self.wanted, &self.kept, &self.cluster);
+        Box::pin(review::add(api, self, before)).await.map(drop)
     }
 
     /// Only for a catalog's file: the author of any other file has chosen its tags for this installation.

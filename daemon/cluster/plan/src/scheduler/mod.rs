@@ -13,6 +13,7 @@ mod filter;
 mod followers;
 mod forecast;
 pub(crate) mod generic_resources;
+mod kept_room;
 mod node_info;
 mod preference;
 mod rank;
@@ -35,6 +36,7 @@ use crate::orchestrator::handover;
 use crate::slots;
 use crate::{Reason, constraint_enforcer, dependencies, local_volumes, usage};
 use filter::{Rejection, rejection};
+use kept_room::KeptRoom;
 use model::errdefs;
 use model::{NodeId, ServiceId, Task, TaskState, TaskStatus, Version};
 use preference::Preference;
@@ -43,7 +45,7 @@ use requirements::Requirements;
 use spec::LabelOptions;
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Tasks that were made from the same spec; those with a board of their own apart, and first.
@@ -56,7 +58,8 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
             refuse(draft, &task, why, None);
         }
     }
-    for task in draft.due_tasks(|task| task.is_wanted() && task.status.state < TaskState::Assigned) {
+    let unplaced = draft.due_tasks(|task| task.is_wanted() && task.status.state < TaskState::Assigned);
+    for task in unplaced.iter().cloned() {
         // In case no board takes it.
         draft.retry(Subject::of(&task));
         if !addresses::is_ready(draft, &task) {
@@ -81,34 +84,61 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     if !draft.reports.usage.is_empty() {
         groups.sort_by_cached_key(|((is_free, service, _), _)| (*is_free, turn(draft, service)));
     }
-    for ((is_free, service, _), mut tasks) in groups {
-        let label_options = draft.label_options(&service);
-        let service = draft.service(&service).cloned();
-        if let Some(unmet) =
-            service.and_then(|service| dependencies::waits_for(draft, &service.spec, &label_options))
-        {
-            tasks
-                .iter()
-                .for_each(|task| await_dependency(draft, task, &unmet));
-            continue;
+
+    // Slots that have had a board go first. Those that still wait afterwards keep their room from all others.
+    let kept: Vec<KeptRoom> = unplaced
+        .iter()
+        .filter_map(|task| KeptRoom::of(draft, &node_set, task))
+        .collect();
+    let returning: BTreeSet<&ServiceId> = kept.iter().map(|room| &room.task.service_id).collect();
+    let (first, rest): (Vec<_>, Vec<_>) = groups
+        .into_iter()
+        .partition(|((is_free, service, _), _)| !is_free || returning.contains(service));
+
+    for ((is_free, service, _), tasks) in first {
+        place_group(draft, &mut node_set, &service, tasks, is_free);
+    }
+    for room in &kept {
+        room.set_aside(draft, &mut node_set);
+    }
+    for ((is_free, service, _), tasks) in rest {
+        place_group(draft, &mut node_set, &service, tasks, is_free);
+    }
+}
+
+/// Places tasks of one spec, unless they wait for a dependency. `is_free` is false of tasks that were made for their boards.
+fn place_group(
+    draft: &mut Draft<'_>,
+    node_set: &mut NodeSet,
+    service: &ServiceId,
+    mut tasks: Vec<Arc<Task>>,
+    is_free: bool,
+) {
+    let label_options = draft.label_options(service);
+    let service = draft.service(service).cloned();
+    if let Some(unmet) =
+        service.and_then(|service| dependencies::waits_for(draft, &service.spec, &label_options))
+    {
+        for task in &tasks {
+            await_dependency(draft, task, &unmet);
         }
-        tasks.sort_by(|a, b| (a.meta.created_at, a.slot, &a.id).cmp(&(b.meta.created_at, b.slot, &b.id)));
-        if is_free
-            && tasks.iter().any(|task| {
-                !local_volumes::mounts(draft, task).is_empty()
-                    || !local_volumes::Binding::of(draft, task).is_free()
-            })
-        {
-            for task in tasks {
-                place_by_data(draft, &mut node_set, task, &label_options);
-            }
-        } else if is_free {
-            place_anywhere(draft, &mut node_set, &tasks, &label_options);
-        } else {
-            tasks
-                .iter()
-                .for_each(|task| place_at_home(draft, &mut node_set, task));
+        return;
+    }
+
+    tasks.sort_by(|a, b| (a.meta.created_at, a.slot, &a.id).cmp(&(b.meta.created_at, b.slot, &b.id)));
+    let has_data = |task: &Arc<Task>| {
+        !local_volumes::mounts(draft, task).is_empty() || !local_volumes::Binding::of(draft, task).is_free()
+    };
+    if !is_free {
+        for task in &tasks {
+            place_at_home(draft, node_set, task);
         }
+    } else if tasks.iter().any(has_data) {
+        for task in tasks {
+            place_by_data(draft, node_set, task, &label_options);
+        }
+    } else {
+        place_anywhere(draft, node_set, &tasks, &label_options);
     }
 }
 

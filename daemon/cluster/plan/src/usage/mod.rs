@@ -19,6 +19,7 @@ pub(crate) use load::load_in_draft;
 pub use load::{Load, board_load};
 pub use overview::{cluster_usage, volume_bytes};
 pub use reports::UsageReports;
+pub(crate) use sizes::stored_app_memory;
 pub use sizes::{DEFAULT_MEMORY, app_memory, known_memory, service_memory, task_memory};
 
 const MIB: u64 = 1 << 20;

@@ -41,6 +41,13 @@ impl UsageReports {
             if let Some(task) = own {
                 measured.service = task.service_id.clone();
             }
+
+            // The name reaches the history, and an untrusted worker could send any text.
+            if let Some(sleep) = &mut measured.sleep {
+                sleep
+                    .early_end
+                    .take_if(|(app, _)| view.members_of(app).next().is_none());
+            }
             own.is_some()
         });
         if !is_plausible(&usage) {
@@ -111,6 +118,27 @@ impl UsageReports {
         changed(&before.boards, &self.boards)
             .map(|(id, ..)| id.clone())
             .collect()
+    }
+
+    /// The apps that boards have ended early since the earlier reports: one of the app's services, and the app that needed the memory.
+    pub fn early_ends_since<'a>(&'a self, before: &'a Self) -> Vec<(&'a ServiceId, &'a str)> {
+        let mut ends = BTreeMap::new();
+        for (node, ..) in changed(&before.boards, &self.boards) {
+            // A new leader's first report has nothing new.
+            let (Some(old), Some(new)) = (before.board(node), self.board(node)) else {
+                continue;
+            };
+            for (id, task) in &new.tasks {
+                let end = task.sleep.as_ref().and_then(|sleep| sleep.early_end.as_ref());
+                let known = old.tasks.get(id).and_then(|task| task.sleep.as_ref());
+                if let Some(end) = end
+                    && known.is_some_and(|known| known.early_end.as_ref() != Some(end))
+                {
+                    ends.entry((node, end)).or_insert((&task.service, end.0.as_str()));
+                }
+            }
+        }
+        ends.into_values().collect()
     }
 
     /// The services whose largest figures differ from the earlier ones.
