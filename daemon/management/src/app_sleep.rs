@@ -20,6 +20,35 @@ pub struct AppSleep {
     /// The objects that the obstacle names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub mentions: Vec<Mention>,
+    /// The windows in which the app stays awake.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub awake_hours: Vec<String>,
+    /// What last kept the app awake.
+    pub last_use: Option<LastUse>,
+    /// The app that needed the memory, if this app sleeps before its time.
+    pub yielded_to: Option<String>,
+}
+
+/// The last use of an app that may sleep.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "PascalCase", default)]
+pub struct LastUse {
+    /// The kind of use, as a phrase.
+    pub cause: String,
+    /// Its age, to within a minute.
+    pub minutes_ago: u32,
+}
+
+impl LastUse {
+    fn sentence(&self) -> String {
+        let age = match self.minutes_ago {
+            0 | 1 => "just now".to_owned(),
+            minutes @ ..120 => format!("{minutes} minutes ago"),
+            minutes => format!("{} hours ago", minutes / 60),
+        };
+        format!(" It was last kept awake {age}, by {}.", self.cause)
+    }
 }
 
 impl AppSleep {
@@ -43,17 +72,36 @@ impl AppStatus {
     /// The app's sleep as a sentence; none if sleep is off.
     pub fn sleep_notice(&self) -> Option<Notice> {
         let time = AppSleep::time_in_words(self.sleep.idle_seconds?);
-        let state = match &self.sleep.obstacle {
-            Some(obstacle) => notice![
+        let state = match (&self.sleep.obstacle, &self.sleep.yielded_to) {
+            (Some(obstacle), _) => notice![
                 format!(" is set to sleep after {time} without use, but stays awake while "),
                 Notice::new(obstacle, &self.sleep.mentions),
                 "."
             ],
-            None if self.is_asleep() => {
+            (None, Some(other)) if self.is_asleep() => notice![
+                " was put to sleep early, as ",
+                Notice::app(other),
+                " needed the memory. The next request wakes it."
+            ],
+            _ if self.is_asleep() => {
                 format!(" is sleeping, as it does after {time} without use. The next request wakes it.")
                     .into()
             }
-            None => format!(" sleeps after {time} without use.").into(),
+            _ => {
+                let last_use = self.sleep.last_use.as_ref().map(LastUse::sentence);
+                format!(
+                    " sleeps after {time} without use.{}",
+                    last_use.unwrap_or_default()
+                )
+                .into()
+            }
+        };
+
+        let hours = &self.sleep.awake_hours;
+        let state = if hours.is_empty() {
+            state
+        } else {
+            state.and(format!(" It stays awake {}.", hours.join(" and ")))
         };
         Some(Notice::app(&self.app.name).and(state))
     }

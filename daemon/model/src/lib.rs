@@ -92,7 +92,7 @@ pub use containers::last_message::LastMessage;
 pub use containers::local::*;
 pub use containers::local_exec::*;
 pub use containers::log::{LogLine, LogOptions, LogSelector};
-pub use containers::sleep::{SLEEP_LABEL, SleepPolicy};
+pub use containers::sleep::{SLEEP_LABEL, SleepPolicy, SleepReport, SleepUse};
 pub use containers::standalone::{CONTAINER_NAME_LENGTH, ContainerImage, Standalone, StandaloneChange};
 pub use containers::start_wait::StartWait;
 pub use containers::{create_request, host_config, kernel, local, log, one_off, standalone};

@@ -67,7 +67,7 @@ pub async fn set_sleep(api: &ApiClient, name: &str, value: Option<&str>) -> Resu
     })
 }
 
-/// Sentences to append, if an app reserves memory. Ready apps do, and their owners may never have seen the file.
+/// Sentences to append, if an app reserves memory. Ready apps of earlier releases do, and their owners may never have seen the file.
 fn reservation_notice(members: &[Service]) -> &'static str {
     if members
         .iter()

@@ -68,6 +68,17 @@ pub fn between(
         }
     }
     entries.extend(tasks.iter().filter_map(|id| of_task(before, after, id)));
+
+    let early_ends = after.reports.usage.early_ends_since(&before.reports.usage);
+    entries.extend(early_ends.into_iter().filter_map(|(service, other)| {
+        let name = &after.view.service(service)?.spec.name;
+        let message = notice![
+            "put to sleep early with its app, as ",
+            Notice::app(other),
+            " needed the memory"
+        ];
+        Some(HistoryEntry::event(after.now, "service", name, "sleep", message))
+    }));
     entries
 }
 

@@ -4,7 +4,7 @@
 
 use crate::dependencies;
 use crate::draft::Draft;
-use management::{AppSleep, OperationSpec};
+use management::{AppSleep, LastUse, OperationSpec};
 use model::{NodeId, Notice, Service, ServiceId, SleepPolicy, Task, UpdateState, first_names, notice};
 use spec::{LabelOptions, SleepLabel};
 use state::View;
@@ -50,6 +50,7 @@ pub fn permit(view: &View, app: &str) -> Option<Result<Permit, Notice>> {
         .and_then(|()| check_updates(view, &members))
         .and_then(|()| board(view, &members));
     Some(node.map(|node| {
+        let (memory, awake_hours) = (crate::usage::stored_app_memory(&members), awake_hours(&members));
         let ordered = members.iter().zip(dependencies::within_app(&members));
         let policies = ordered.map(|(member, dependencies)| {
             let app = app.to_owned();
@@ -59,6 +60,8 @@ pub fn permit(view: &View, app: &str) -> Option<Result<Permit, Notice>> {
                     app,
                     idle_seconds,
                     dependencies,
+                    memory,
+                    awake_hours: awake_hours.clone(),
                 },
             )
         });
@@ -69,18 +72,39 @@ pub fn permit(view: &View, app: &str) -> Option<Result<Permit, Notice>> {
     }))
 }
 
+fn awake_hours(members: &[&Service]) -> Vec<String> {
+    let windows = members
+        .iter()
+        .filter_map(|member| member.spec.labels.get(spec::AWAKE_LABEL));
+    Vec::from_iter(windows.cloned().collect::<BTreeSet<String>>())
+}
+
 /// An app's sleep, for its status.
 pub(crate) fn status(draft: &Draft<'_>, app: &str) -> AppSleep {
     let view = draft.stored_view();
     let tasks = view.members_of(app).flat_map(|member| draft.tasks_of(&member.id));
-    let mut live = tasks.filter(|task| is_live(task)).peekable();
+    let live: Vec<_> = tasks.filter(|task| is_live(task)).collect();
     let obstacle = permit(view, app).map_or_else(|| check_specs(view, app).err(), Result::err);
     let (obstacle, mentions) = obstacle.map(|notice| (notice.text, notice.mentions)).unzip();
 
+    let reported = live
+        .iter()
+        .find_map(|task| draft.reports.usage.task(task)?.sleep.as_deref());
+    let last_use = reported.and_then(|report| report.last_use.as_ref());
+    let early_end = reported.and_then(|report| report.early_end.as_ref().filter(|_| report.has_yielded));
+
     AppSleep {
+        awake_hours: awake_hours(&Vec::from_iter(view.members_of(app))),
+        last_use: last_use.map(|(cause, at)| LastUse {
+            cause: cause.to_string(),
+            minutes_ago: u32::try_from(draft.now.duration_since(*at).as_mins()).unwrap_or_default(),
+        }),
+        yielded_to: early_end.map(|(other, _)| other.clone()),
         idle_seconds: idle_seconds(view.members_of(app)),
-        is_asleep: live.peek().is_some()
-            && live.all(|task| !draft.is_stopped(task) && draft.reports.usage.is_asleep(task)),
+        is_asleep: !live.is_empty()
+            && live
+                .iter()
+                .all(|task| !draft.is_stopped(task) && draft.reports.usage.is_asleep(task)),
         obstacle,
         mentions: mentions.unwrap_or_default(),
     }

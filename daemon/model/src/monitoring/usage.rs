@@ -66,6 +66,9 @@ pub struct TaskUsage {
     pub state: RunState,
     /// True if the board puts the task to sleep when its app is idle.
     pub may_sleep: bool,
+    /// Of such a task: why its app is awake, or asleep.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sleep: Option<Box<crate::SleepReport>>,
     /// True if the program has saved files in its container, which a new task would lack.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_saved_files: bool,

@@ -142,7 +142,7 @@ fn an_apps_own_tasks_wait_for_each_other_and_are_no_traffic() {
         gates.set(&app[0], Closed).await.unwrap();
         call(Some(&b.namespace), at(APP, 11), 80).await.unwrap();
         call(Some(&a.namespace), Ipv4Addr::LOCALHOST, 80).await.unwrap();
-        assert_eq!(gates.traffic(&app).await.unwrap(), idle);
+        assert!(gates.traffic(&app).await.unwrap().is_unchanged_since(&idle));
         gates.set(&app[2], Closed).await.unwrap_err();
     });
 }

@@ -1,6 +1,7 @@
 //! The gate of a task that may sleep: its packet filter, and the decision which packets wait.
 //!
-//! The filter counts the packets from outside the app. Unless the gate is open, the filter also queues datagrams and the first packets of
+//! The filter counts the packets of clients outside the app, and apart from them those of the app's own calls. Keepalives count as neither.
+//! Unless the gate is open, the filter also queues datagrams and the first packets of
 //! connections. A released packet continues unchanged, so the program gets the client's own connection and address.
 
 mod sockets;
@@ -21,8 +22,12 @@ pub const TABLE: TableId = TableId {
     family: Family::Inet,
     name: "bramble_gate",
 };
-/// The chain that counts the packets from outside the app.
+/// The chain that counts the packets of clients outside the app.
 pub const COUNTER: &str = "count";
+/// The chain that counts the packets of the app's calls to the outside.
+pub const OWN_COUNTER: &str = "count_own";
+/// A longer TCP packet has data, whatever its options. A shorter packet with data ends a write, and so has the flag PSH.
+const MAX_EMPTY_SEGMENT: u16 = 120;
 /// The queue for clients outside the app. Programs that have queues of their own use low numbers.
 pub const OUTSIDE_QUEUE: u16 = 25200;
 /// The queue for the app's own tasks.
@@ -35,14 +40,15 @@ pub fn table() -> Table {
     let mut table = Table::new(TABLE);
     table.set("app_ipv4", Set::new(&[Type::Ipv4], []));
     table.set("app_ipv6", Set::new(&[Type::Ipv6], []));
-    let arriving: [Rule; 10] = [
+    let arriving: [Rule; 11] = [
         "iif lo accept".into(),
         "meta pkttype != host accept".into(),
         "meta l4proto != { tcp, udp, sctp } accept".into(),
         // The kernel refuses a monitor while the program sleeps, and the proxy then answers.
         format!("ip dscp {MONITOR_DSCP} meta l4proto tcp accept").into(),
-        format!("ip saddr != @app_ipv4 jump {COUNTER}").into(),
-        format!("ip6 saddr != @app_ipv6 jump {COUNTER}").into(),
+        format!("tcp flags & (syn | psh) == 0 meta length <= {MAX_EMPTY_SEGMENT} accept").into(),
+        "ip saddr != @app_ipv4 jump classify".into(),
+        "ip6 saddr != @app_ipv6 jump classify".into(),
         // Replies of name servers and time servers to a program that is stopping.
         format!("udp sport < 1024 udp dport >= {EPHEMERAL} accept").into(),
         "tcp flags & (syn | ack) == syn goto request".into(),
@@ -51,7 +57,26 @@ pub fn table() -> Table {
     ];
     // After reassembly, and before connection tracking: each held datagram of a flow would get its own entry, and the entries would clash.
     table.base_chain("arriving", "filter hook prerouting priority -350", arriving);
-    table.chain(COUNTER, [Rule::from("counter")]);
+
+    // An upload gets nothing back but empty segments.
+    let leaving = [("ip", "app_ipv4"), ("ip6", "app_ipv6")].map(|(family, app)| {
+        let is_own_data = format!("tcp sport >= {EPHEMERAL} tcp flags & psh == psh");
+        Rule::from(format!(
+            "oif != lo {is_own_data} {family} daddr != @{app} goto {OWN_COUNTER}"
+        ))
+    });
+    table.base_chain("leaving", "filter hook output priority 0", leaving);
+
+    let classify = [
+        format!("tcp flags & (syn | ack) == syn goto {COUNTER}"),
+        format!("th dport >= {EPHEMERAL} goto {OWN_COUNTER}"),
+        format!("goto {COUNTER}"),
+    ];
+    table.chain("classify", classify.map(Rule::from));
+    for counter in [COUNTER, OWN_COUNTER] {
+        table.chain(counter, [Rule::from("counter")]);
+    }
+
     let request = [
         "ip saddr @app_ipv4 goto from_app",
         "ip6 saddr @app_ipv6 goto from_app",

@@ -240,7 +240,11 @@ impl Container {
 
     async fn work(&self) -> Work {
         let group = oci::control_group(&self.task, &self.id);
-        run_blocking(move || work_of(&group)).await.unwrap_or_default()
+        let mut work = run_blocking(move || work_of(&group)).await.unwrap_or_default();
+        if let Some(gates) = self.engine.network.gates() {
+            work.packets = gates.own_packets(&self.task.id).await;
+        }
+        work
     }
 
     /// Turns a sleeping container into one that has exited with 0, without a start. False if it was not asleep.
@@ -314,7 +318,7 @@ impl Container {
         loop {
             let before = self.work().await;
             sleep(SETTLE_WINDOW).await;
-            if self.work().await.minus(before).is_idle(SETTLE_WINDOW) {
+            if self.work().await.minus(before).load(SETTLE_WINDOW).is_none() {
                 return;
             }
         }

@@ -47,6 +47,7 @@ pub(crate) fn work_of(group: &str) -> Work {
     Work {
         cpu: Duration::from_nanos(sample.cpu.0),
         disk_bytes: transfers.map(|(.., bytes)| bytes).sum(),
+        packets: 0,
     }
 }
 

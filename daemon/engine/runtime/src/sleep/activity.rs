@@ -1,6 +1,7 @@
 //! Tells an idle app from an app that is in use.
 
 use exec::Traffic;
+use model::SleepUse;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -14,6 +15,8 @@ const IDLE_DISK_RATE: f64 = 256.0 * 1024.0;
 pub(crate) struct Work {
     pub cpu: Duration,
     pub disk_bytes: u64,
+    /// The packets of the program's own calls.
+    pub packets: u64,
 }
 
 impl Work {
@@ -21,6 +24,7 @@ impl Work {
         Self {
             cpu: self.cpu.saturating_add(other.cpu),
             disk_bytes: self.disk_bytes.saturating_add(other.disk_bytes),
+            packets: self.packets.saturating_add(other.packets),
         }
     }
 
@@ -28,12 +32,17 @@ impl Work {
         Self {
             cpu: self.cpu.saturating_sub(other.cpu),
             disk_bytes: self.disk_bytes.saturating_sub(other.disk_bytes),
+            packets: self.packets.saturating_sub(other.packets),
         }
     }
 
-    /// True if an idle program may do this much in `period`.
-    pub fn is_idle(self, period: Duration) -> bool {
-        self.cpu <= period / IDLE_CPU_PARTS && self.disk_bytes as f64 <= IDLE_DISK_RATE * period.as_secs_f64()
+    /// The part of the board that this work uses more than an idle program may in `period`.
+    pub fn load(self, period: Duration) -> Option<SleepUse> {
+        if self.cpu > period / IDLE_CPU_PARTS {
+            Some(SleepUse::Processor)
+        } else {
+            (self.disk_bytes as f64 > IDLE_DISK_RATE * period.as_secs_f64()).then_some(SleepUse::Disk)
+        }
     }
 }
 
@@ -63,7 +72,7 @@ impl CheckWork {
 }
 
 /// An app's counters at one moment.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Sample {
     pub at: Instant,
     pub traffic: Traffic,
@@ -73,11 +82,23 @@ pub(super) struct Sample {
 }
 
 impl Sample {
-    pub fn is_idle_since(&self, before: &Self) -> bool {
-        !self.is_busy
-            && !before.is_busy
-            && self.traffic.connections == 0
-            && self.traffic == before.traffic
-            && self.work.minus(before.work).is_idle(self.at - before.at)
+    /// What has used the app since an earlier sample; none if it has been idle.
+    pub fn use_since(&self, before: &Self) -> Option<SleepUse> {
+        let (work, period) = (self.work.minus(before.work), self.at - before.at);
+        let servers = &self.traffic.servers;
+
+        if self.is_busy || before.is_busy {
+            Some(SleepUse::Upkeep)
+        } else if self.traffic.packets != before.traffic.packets {
+            Some(SleepUse::Request)
+        } else if self.traffic.connections > 0 || before.traffic.connections > 0 {
+            Some(SleepUse::Connection)
+        } else if work.packets > 0 {
+            Some(SleepUse::OwnTraffic(
+                servers.first().copied().filter(|_| servers.len() == 1),
+            ))
+        } else {
+            work.load(period)
+        }
     }
 }

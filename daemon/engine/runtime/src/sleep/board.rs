@@ -2,7 +2,7 @@
 
 use super::activity::CheckWork;
 use exec::GateState;
-use model::{SleepPolicy, Task, TaskId, TaskState};
+use model::{SleepPolicy, SleepReport, SleepUse, Task, TaskId, TaskState, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,8 +103,37 @@ pub(crate) struct App {
     pub peak: u64,
     /// The size that is set aside while the app starts.
     pub claim: u64,
-    /// Another app needs the memory, so this app is to sleep now unless it is in use.
-    pub is_asked_to_yield: bool,
+    /// The app that needs the memory, if this app is to sleep now unless it is in use.
+    pub yields_to: Option<String>,
+    /// The last time at which the app worked without a client.
+    pub last_work: Option<Instant>,
+    pub report: SleepReport,
+}
+
+impl App {
+    /// Notes a use. `time` is the clock's time at `now`.
+    pub fn note_use(&mut self, cause: SleepUse, now: Instant, time: Timestamp) {
+        // A program that has just started, or has just answered, may take a moment to come to rest.
+        let is_work = |cause: &SleepUse| {
+            matches!(
+                cause,
+                SleepUse::OwnTraffic(_) | SleepUse::Processor | SleepUse::Disk
+            )
+        };
+        let has_worked = self
+            .report
+            .last_use
+            .as_ref()
+            .is_some_and(|(last, _)| is_work(last));
+        if is_work(&cause) && has_worked && self.claim == 0 {
+            self.last_work = Some(now);
+        }
+
+        // A finer time would change the board's report with each sample.
+        let minute = Timestamp::from_second(time.as_second() / 60 * 60).unwrap_or(time);
+        self.report.last_use = Some((cause, minute));
+        self.last_active = now;
+    }
 }
 
 /// The apps of this board that may sleep.
@@ -134,7 +163,9 @@ impl Board {
             memory: 0,
             peak: 0,
             claim: 0,
-            is_asked_to_yield: false,
+            yields_to: None,
+            last_work: None,
+            report: SleepReport::default(),
         };
         self.apps.insert(name.clone(), app);
         Some(name.clone())
@@ -181,6 +212,13 @@ impl Board {
             .unwrap_or_default()
     }
 
+    pub fn awake_hours(&self, app: &str) -> Vec<String> {
+        let policy = self.members_of(app).next().map(|member| &member.policy);
+        policy
+            .map(|policy| policy.awake_hours.clone())
+            .unwrap_or_default()
+    }
+
     /// True if the app's idle time is over.
     pub fn is_due(&self, app: &str, now: Instant) -> bool {
         self.apps
@@ -193,7 +231,7 @@ impl Board {
         let is_unchanged = self.can_sleep(app) && self.tasks(app) == closed;
         if is_unchanged && let Some(state) = self.apps.get_mut(app) {
             (state.is_awake, state.memory, state.claim) = (false, 0, 0);
-            state.is_asked_to_yield = false;
+            (state.yields_to, state.last_work) = (None, None);
             self.shift(app, Phase::Awake, Phase::Gated);
         }
         is_unchanged
@@ -203,6 +241,7 @@ impl Board {
     pub fn wake(&mut self, app: &str, now: Instant) {
         if let Some(state) = self.apps.get_mut(app) {
             (state.is_awake, state.last_active, state.peak) = (true, now, 0);
+            state.report.has_yielded = false;
         }
         self.shift(app, Phase::Gated, Phase::Awake);
     }

@@ -9,6 +9,7 @@
 
 mod activity;
 mod board;
+mod hours;
 mod markers;
 mod room;
 mod supervisor;

@@ -1,10 +1,16 @@
 //! Finds memory for an app that wakes: the apps that have been idle longest sleep early.
 
+use super::board::App;
 use super::{Board, Phase};
 use std::time::Duration;
+use tokio::time::Instant;
 
-/// The largest size that is assumed for an app that has not been measured.
+/// The largest size that is assumed for an app's first start.
 const MAX_GUESS: u64 = 1 << 30;
+/// The size that is assumed for an app that has run before. The leader would know of a much larger size.
+const SMALL_APP: u64 = 128 << 20;
+/// An app that has worked by itself so recently yields only to an app that would not fit otherwise.
+const WORK_TIME: Duration = Duration::from_secs(3 * 60);
 /// A growing app asks others to yield when fewer bytes would be left.
 const MIN_HEADROOM: u64 = 32 << 20;
 /// A starting app also reads its files, so it wants one part in this many of its size for the page cache.
@@ -26,7 +32,7 @@ impl Board {
             .sum();
         let is_changing = others().any(|(name, other)| other.claim > 0 || self.is_stopping(name));
         let may_yield = self
-            .longest_idle(app)
+            .next_to_yield(app)
             .is_some_and(|(_, was_idle)| was_idle || waited < BUSY_TIMEOUT);
         let starts =
             available >= need.saturating_add(claimed) || waited >= TIMEOUT || !(is_changing || may_yield);
@@ -34,7 +40,7 @@ impl Board {
             state.claim = need;
             self.keep_headroom(app, available);
         } else if available < need {
-            self.ask_to_yield(app);
+            self.ask_to_yield(app, true);
         }
         starts
     }
@@ -46,46 +52,59 @@ impl Board {
         let Some(state) = self.apps.get(app) else { return };
         let left = available.saturating_sub(state.claim.saturating_sub(state.memory));
         if left < MIN_HEADROOM.max(state.claim / CACHE_PARTS) {
-            self.ask_to_yield(app);
+            self.ask_to_yield(app, left < MIN_HEADROOM);
         }
     }
 
-    /// Asks the longest-idle app to sleep for the sake of `app`, unless memory is already being freed.
-    fn ask_to_yield(&mut self, app: &str) {
+    /// Asks an app to sleep for the sake of `app`, unless memory is already being freed. An app that works is asked only in a shortage.
+    fn ask_to_yield(&mut self, app: &str, is_shortage: bool) {
         if !self
             .apps
             .iter()
-            .any(|(name, other)| other.is_asked_to_yield || self.is_stopping(name))
-            && let Some((name, _)) = self.longest_idle(app)
+            .any(|(name, other)| other.yields_to.is_some() || self.is_stopping(name))
+            && let Some((name, _)) = self.next_to_yield(app)
             && let Some(other) = self.apps.get_mut(&name)
+            && (is_shortage || !is_working(other))
         {
-            other.is_asked_to_yield = true;
+            other.yields_to = Some(app.to_owned());
         }
     }
 
-    /// The guess is generous, because a program can allocate faster than another can stop.
     fn expected_size(&self, app: &str, available: u64) -> u64 {
+        let measured = self.apps.get(app).map(|app| app.peak).filter(|peak| *peak > 0);
+        if let Some(known) = measured.or_else(|| self.members_of(app).find_map(|member| member.policy.memory))
+        {
+            return known;
+        }
+        if !self.has(app, &[Phase::Queued]) {
+            return SMALL_APP;
+        }
+
+        // The guess is generous, because a program can allocate faster than another can stop.
         let shared = self
             .apps
             .values()
             .map(|app| app.memory)
             .fold(available, u64::saturating_add);
-        let measured = self.apps.get(app).map(|app| app.peak).filter(|peak| *peak > 0);
-        measured.unwrap_or(MAX_GUESS.min(shared / 3 * 2))
+        MAX_GUESS.min(shared / 3 * 2)
     }
 
     fn is_stopping(&self, app: &str) -> bool {
         self.has(app, &[Phase::Gated, Phase::Stopping])
     }
 
-    /// The next app to yield, and whether that app has been idle since `app` was requested.
-    fn longest_idle(&self, app: &str) -> Option<(String, bool)> {
+    /// The app that has been idle longest, with apps that work last, and whether that app has been idle since `app` was requested.
+    fn next_to_yield(&self, app: &str) -> Option<(String, bool)> {
         let requested = self.apps.get(app)?.last_active;
         let candidates = self
             .apps
             .iter()
             .filter(|(name, other)| name.as_str() != app && other.is_awake && self.can_sleep(name));
-        let (name, other) = candidates.min_by_key(|(_, other)| other.last_active)?;
+        let (name, other) = candidates.min_by_key(|(_, other)| (is_working(other), other.last_active))?;
         Some((name.clone(), other.last_active < requested))
     }
+}
+
+fn is_working(app: &App) -> bool {
+    app.last_work.is_some_and(|at| Instant::now() - at < WORK_TIME)
 }

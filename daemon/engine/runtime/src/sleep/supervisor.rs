@@ -2,6 +2,7 @@
 
 use super::activity::Sample;
 use super::board::App;
+use super::hours::Hours;
 use super::{Board, Marker, Member, Phase, Work};
 use crate::engine::Engine;
 use crate::local::work_of;
@@ -9,7 +10,7 @@ use crate::{oci, usage};
 use exec::{Error, GateState, Gates};
 use fsutil::threads::run_blocking;
 use futures::FutureExt as _;
-use model::{LastMessage, TaskId, container_id};
+use model::{LastMessage, SleepUse, TaskId, Timestamp, container_id};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,6 +38,7 @@ struct Supervisor {
     last_sample: Option<Sample>,
     /// The last time at which a container was seen starting.
     last_start: Instant,
+    hours: Hours,
 }
 
 /// Supervises an app until it has no members.
@@ -49,6 +51,7 @@ pub(super) async fn run(engine: Arc<Engine>, gates: Arc<dyn Gates>, app: String)
         applied: BTreeMap::new(),
         last_sample: None,
         last_start: Instant::now(),
+        hours: Hours::default(),
     };
     let mut last_error = LastMessage::default();
     while !supervisor.retire() {
@@ -62,7 +65,7 @@ pub(super) async fn run(engine: Arc<Engine>, gates: Arc<dyn Gates>, app: String)
                 .engine
                 .sleep
                 .change(|board| board.wake(app, Instant::now()));
-            supervisor.change_app(|app| (app.claim, app.is_asked_to_yield) = (0, false));
+            supervisor.change_app(|app| (app.claim, app.yields_to) = (0, None));
             // The next pass reports a failure.
             let _ = supervisor.set_gates(|member| member.gate(true)).await;
             sleep(RETRY_INTERVAL).await;
@@ -98,44 +101,52 @@ impl Supervisor {
         let is_awake = self.read(Board::is_awake);
         self.set_gates(move |member| member.gate(is_awake)).await?;
         self.dismiss_members();
+        self.hours.update(self.read(Board::awake_hours));
+
         if !is_awake {
             if self.read(Board::must_wake) || self.is_requested().await {
                 self.wake().await?;
             }
-        } else if self.app_is(|app| app.is_asked_to_yield) {
+        } else if let Some(other) = self.read(|board, app| board.apps.get(app)?.yields_to.clone()) {
             self.sample().await?;
             sleep(YIELD_WINDOW).await;
-            if self.sample().await? {
-                self.fall_asleep("another app needs the memory").await?;
+            if self.sample().await? && self.fall_asleep().await? {
+                self.change_app(|app| {
+                    app.report.early_end = Some((other, Timestamp::now()));
+                    app.report.has_yielded = true;
+                });
             }
-            self.change_app(|app| app.is_asked_to_yield = false);
+            self.change_app(|app| app.yields_to = None);
         } else if self.is_sample_due().await
             && self.sample().await?
             && self.read(|board, app| board.is_due(app, Instant::now()))
         {
-            self.fall_asleep("idle").await?;
+            self.fall_asleep().await?;
         }
         Ok(())
     }
 
-    /// Waits for a client; false if the board changes first.
+    /// Waits for a client, or for the app's hours; false if the board changes first.
     async fn is_requested(&mut self) -> bool {
         let tasks = self.read(Board::tasks);
         tokio::select! {
             () = self.gates.requested(&tasks) => true,
+            () = self.hours.opening() => true,
             _ = self.changes.changed() => false,
         }
     }
 
     /// Waits for the time of the next sample; false if the board changes first.
     async fn is_sample_due(&mut self) -> bool {
-        let Some(last) = self.last_sample else { return true };
+        let Some(last) = self.last_sample.as_ref().map(|sample| sample.at) else {
+            return true;
+        };
         let interval = match self.app_is(|app| app.claim > 0) {
             true => MIN_INTERVAL,
             false => (self.read(Board::idle_time) / 4).clamp(MIN_INTERVAL, MAX_INTERVAL),
         };
         tokio::select! {
-            () = sleep_until(last.at + interval) => true,
+            () = sleep_until(last + interval) => true,
             _ = self.changes.changed() => false,
         }
     }
@@ -209,8 +220,9 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Closes the gates, and lets the containers stop unless a client has come since the last sample. Otherwise the next pass reopens the gates.
-    async fn fall_asleep(&mut self, reason: &str) -> Result<(), Error> {
+    /// Closes the gates, and lets the containers stop unless a client has come since the last sample. Otherwise the result is false, and the
+    /// next pass reopens the gates.
+    async fn fall_asleep(&mut self) -> Result<bool, Error> {
         let tasks = self.read(Board::tasks);
         for task in &tasks {
             Marker::Gated.set(&self.engine.run_folder(&container_id(task)))?;
@@ -218,20 +230,24 @@ impl Supervisor {
         self.set_gates(|member| member.gate(false).and(Some(GateState::Closed)))
             .await?;
         let traffic = self.gates.traffic(&tasks).await?;
-        let is_unused = self.last_sample.is_some_and(|last| last.traffic == traffic)
+        let is_unused = self
+            .last_sample
+            .as_ref()
+            .is_some_and(|last| traffic.is_unchanged_since(&last.traffic))
             && self.gates.requested(&tasks).now_or_never().is_none()
             && !self.has_commands(&tasks);
-        if is_unused
+
+        let sleeps = is_unused
             && self
                 .engine
                 .sleep
-                .change(|board| board.fall_asleep(&self.app, &tasks))
-        {
-            tracing::debug!(app = %self.app, reason, "putting an app to sleep");
+                .change(|board| board.fall_asleep(&self.app, &tasks));
+        if sleeps {
+            tracing::debug!(app = %self.app, "putting an app to sleep");
         } else {
             self.change_app(|app| app.last_active = Instant::now());
         }
-        Ok(())
+        Ok(sleeps)
     }
 
     fn has_commands(&self, tasks: &[TaskId]) -> bool {
@@ -244,24 +260,52 @@ impl Supervisor {
     async fn sample(&mut self) -> Result<bool, Error> {
         let tasks = self.read(Board::tasks);
         let traffic = self.gates.traffic(&tasks).await?;
-        let (engine, app) = (self.engine.clone(), self.app.clone());
-        let (work, memory) = run_blocking(move || measure(&engine, &app)).await?;
-        let is_busy = !self.read(Board::can_sleep) || self.has_commands(&tasks);
+        let (work, memory) = self.measure().await?;
         let sample = Sample {
             at: Instant::now(),
             traffic,
             work,
-            is_busy,
+            is_busy: !self.read(Board::can_sleep) || self.has_commands(&tasks),
         };
-        let is_idle = self
-            .last_sample
-            .replace(sample)
-            .is_some_and(|before| sample.is_idle_since(&before));
-        if !is_idle {
-            self.change_app(|app| app.last_active = sample.at);
+
+        let (at, time) = (sample.at, Timestamp::now());
+        let cause = match &self.last_sample {
+            _ if self.hours.are_open(time) => Some(SleepUse::Hours),
+            Some(before) => sample.use_since(before),
+            None => Some(SleepUse::Upkeep),
+        };
+        self.last_sample = Some(sample);
+
+        let is_idle = cause.is_none();
+        if let Some(cause) = cause {
+            self.change_app(|app| app.note_use(cause, at, time));
         }
         self.record_memory(memory).await?;
         Ok(is_idle)
+    }
+
+    /// The app's work without its health checks, and its bytes of memory.
+    async fn measure(&self) -> Result<(Work, u64), Error> {
+        let tasks: Vec<_> =
+            self.read(|board, app| board.members_of(app).map(|member| member.task.clone()).collect());
+        let (mut work, mut memory) = (Work::default(), 0);
+        for task in tasks {
+            let id = container_id(&task.id);
+            let group = oci::control_group(&task, &id);
+            let packets = self.gates.own_packets(&task.id).await;
+            let (counters, usage) =
+                run_blocking(move || (work_of(&group), usage::task_counters(&task))).await?;
+
+            // After the counters: a check that begins in between is deducted in full.
+            let checks = self.read(|board, _| board.members.get(&id).map(|member| member.checks));
+            work = work.plus(
+                checks
+                    .unwrap_or_default()
+                    .deduct_from(Work { packets, ..counters }),
+            );
+            memory += usage.map_or(0, |usage| usage.memory);
+        }
+        Ok((work, memory))
     }
 
     /// Records the app's size, and makes room if the app outgrows the board.
@@ -271,7 +315,7 @@ impl Supervisor {
         }
         let mut has_grown = false;
         self.change_app(|app| {
-            has_grown = memory > app.peak && !app.is_asked_to_yield;
+            has_grown = memory > app.peak && app.yields_to.is_none();
             (app.memory, app.peak) = (memory, app.peak.max(memory));
             if self.last_start.elapsed() >= GROWTH_TIME {
                 app.claim = 0;
@@ -284,21 +328,4 @@ impl Supervisor {
         }
         Ok(())
     }
-}
-
-/// An app's work without its health checks, and its bytes of memory. Blocks.
-fn measure(engine: &Engine, app: &str) -> (Work, u64) {
-    let members: Vec<_> = engine.sleep.read(|board| {
-        board
-            .members_of(app)
-            .map(|member| (member.task.clone(), member.checks))
-            .collect()
-    });
-    let (mut work, mut memory) = (Work::default(), 0);
-    for (task, checks) in members {
-        let group = oci::control_group(&task, &container_id(&task.id));
-        work = work.plus(checks.deduct_from(work_of(&group)));
-        memory += usage::task_counters(&task).map_or(0, |counters| counters.memory);
-    }
-    (work, memory)
 }

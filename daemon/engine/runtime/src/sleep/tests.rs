@@ -3,7 +3,7 @@
 use super::activity::{CheckWork, Sample};
 use super::{Board, Member, Phase, Work};
 use exec::{GateState, Traffic};
-use model::{SleepPolicy, Task, TaskState};
+use model::{SleepPolicy, SleepUse, Task, TaskState, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -23,6 +23,7 @@ fn add(board: &mut Board, app: &str, id: &str, needed: Option<&str>, phase: Phas
         app: app.to_owned(),
         idle_seconds: 60,
         dependencies: needed.into_iter().map(Into::into).collect(),
+        ..SleepPolicy::default()
     }));
     board.track(id.to_owned(), &task, Instant::now());
     member(board, id).phase = phase;
@@ -133,11 +134,11 @@ fn crowded() -> Board {
 fn only_the_longest_idle_app_yields_its_memory() {
     let mut board = crowded();
     assert!(!board.claim_room("wanted", 100 * MB, Duration::ZERO));
-    assert!(board.apps["old"].is_asked_to_yield);
-    assert!(fall_asleep(&mut board, "old") && !board.apps["old"].is_asked_to_yield);
+    assert!(board.apps["old"].yields_to.is_some());
+    assert!(fall_asleep(&mut board, "old") && board.apps["old"].yields_to.is_none());
     assert!(!board.claim_room("wanted", 100 * MB, SECOND));
     assert!(board.claim_room("wanted", 400 * MB, SECOND));
-    assert!(!board.apps["recent"].is_asked_to_yield);
+    assert!(board.apps["recent"].yields_to.is_none());
 }
 
 #[test]
@@ -145,7 +146,7 @@ fn an_app_that_barely_fits_starts_at_once_while_another_yields() {
     for (available, yields) in [(340 * MB, true), (420 * MB, false)] {
         let mut board = crowded();
         assert!(board.claim_room("wanted", available, Duration::ZERO));
-        assert_eq!(board.apps["old"].is_asked_to_yield, yields);
+        assert_eq!(board.apps["old"].yields_to.is_some(), yields);
     }
 }
 
@@ -162,8 +163,8 @@ fn an_app_starts_without_room_if_the_others_stay_in_use() {
 #[test]
 fn unmeasured_apps_start_in_turn_on_a_small_board() {
     for (available, start_together) in [(700 * MB, false), (7000 * MB, true)] {
-        let mut board = wiki(Phase::Asleep);
-        add(&mut board, "blog", "blog", None, Phase::Asleep);
+        let mut board = wiki(Phase::Queued);
+        add(&mut board, "blog", "blog", None, Phase::Queued);
         assert!(board.claim_room("wiki", available, Duration::ZERO));
         assert_eq!(
             board.claim_room("blog", available, Duration::ZERO),
@@ -176,7 +177,7 @@ fn unmeasured_apps_start_in_turn_on_a_small_board() {
 fn cpu(millis: u64) -> Work {
     Work {
         cpu: Duration::from_millis(millis),
-        disk_bytes: 0,
+        ..Work::default()
     }
 }
 
@@ -191,21 +192,65 @@ fn traffic_connections_and_work_are_activity() {
     let idle = Sample {
         at: before.at + 10 * SECOND,
         work: cpu(100),
-        ..before
+        ..before.clone()
     };
-    assert!(idle.is_idle_since(&before));
-    let changes: [fn(&mut Sample); 5] = [
-        |sample| sample.traffic.packets = 1,
-        |sample| sample.traffic.connections = 1,
-        |sample| sample.work = cpu(1000),
-        |sample| sample.work.disk_bytes = 10 * MB,
-        |sample| sample.is_busy = true,
-    ];
-    for change in changes {
-        let mut sample = idle;
+    assert_eq!(idle.use_since(&before), None);
+
+    let cause = |change: fn(&mut Sample)| {
+        let mut sample = idle.clone();
         change(&mut sample);
-        assert!(!sample.is_idle_since(&before), "{sample:?}");
+        sample.use_since(&before)
+    };
+    assert_eq!(cause(|one| one.traffic.packets = 1), Some(SleepUse::Request));
+    assert_eq!(
+        cause(|one| one.traffic.connections = 1),
+        Some(SleepUse::Connection)
+    );
+    assert_eq!(
+        cause(|one| one.work.packets = 1),
+        Some(SleepUse::OwnTraffic(None))
+    );
+    assert_eq!(cause(|one| one.work = cpu(1000)), Some(SleepUse::Processor));
+    assert_eq!(cause(|one| one.work.disk_bytes = 10 * MB), Some(SleepUse::Disk));
+    assert_eq!(cause(|one| one.is_busy = true), Some(SleepUse::Upkeep));
+    // These packets were those of a health check.
+    assert_eq!(cause(|one| one.traffic.own_packets = 5), None);
+}
+
+#[test]
+fn a_small_app_ends_no_other_after_a_restart_of_the_daemon() {
+    for known in [Some(32 * MB), None] {
+        let mut board = crowded();
+        board.apps.get_mut("wanted").unwrap().peak = 0;
+        board.apps.get_mut("old").unwrap().memory = 250 * MB;
+        member(&mut board, "wanted").policy.memory = known;
+
+        assert!(board.claim_room("wanted", 600 * MB, Duration::ZERO));
+        assert!(board.apps.values().all(|app| app.yields_to.is_none()));
     }
+}
+
+#[test]
+fn an_app_that_works_yields_last_and_only_in_a_shortage() {
+    let yielding = |working: &[&str], available| {
+        let mut board = crowded();
+        for name in working {
+            let app = board.apps.get_mut(*name).unwrap();
+            for _ in 0..2 {
+                app.note_use(SleepUse::Processor, app.last_active, Timestamp::UNIX_EPOCH);
+            }
+        }
+        board.claim_room("wanted", available, Duration::ZERO);
+        board
+            .apps
+            .into_iter()
+            .find(|(_, app)| app.yields_to.is_some())
+            .map(|(name, _)| name)
+    };
+
+    assert_eq!(yielding(&["old"], 340 * MB).as_deref(), Some("recent"));
+    assert_eq!(yielding(&["old", "recent"], 340 * MB), None);
+    assert_eq!(yielding(&["old", "recent"], 100 * MB).as_deref(), Some("old"));
 }
 
 #[test]

@@ -131,6 +131,11 @@ fn measure_task(engine: &Engine, task: &Task, trend: &mut TaskTrend, now: Instan
     };
     Some(TaskUsage {
         may_sleep: task.origin.sleep.is_some() && !task.is_job(),
+        sleep: task.origin.sleep.as_ref().and_then(|policy| {
+            engine
+                .sleep
+                .read(|board| Some(Box::new(board.apps.get(&policy.app)?.report.clone())))
+        }),
         has_saved_files: may_have_saved_files(engine, task),
         ..usage
     })

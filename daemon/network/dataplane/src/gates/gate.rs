@@ -5,7 +5,7 @@ use std::{
     future::pending,
     io,
     net::IpAddr,
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::Duration,
 };
 
@@ -151,8 +151,14 @@ impl Gate {
             nftables::by_nft(Some(&self.namespace), &gate::address_script(&app)).await?;
             self.app = Some(app.clone());
         }
-        let connections = kernel::gate::sockets(&self.namespace, app).await?.connections;
-        Ok(Traffic { packets, connections })
+
+        let sockets = kernel::gate::sockets(&self.namespace, app).await?;
+        Ok(Traffic {
+            packets,
+            own_packets: own_packets(&self.namespace).await?,
+            servers: sockets.servers,
+            connections: sockets.connections,
+        })
     }
 
     async fn set(&mut self, state: GateState) -> Result<(), Error> {
@@ -246,6 +252,12 @@ impl Gate {
             false => all.remove(&self.task),
         });
     }
+}
+
+/// The table of the previous release has no such counter, and counts these packets as clients'.
+pub async fn own_packets(namespace: &Path) -> Result<u64, Error> {
+    let counted = nftables::counted_packets(namespace, gate::TABLE, gate::OWN_COUNTER).await?;
+    Ok(counted.unwrap_or_default())
 }
 
 async fn next_packet(queues: Option<&mut Queues>) -> io::Result<QueuedPacket> {

@@ -70,9 +70,23 @@ impl Gates for BoardGates {
             let app = addresses.clone();
             let traffic: Traffic = ask(&gate, |reply| Request::Measure { app, reply }).await?;
             total.packets = total.packets.wrapping_add(traffic.packets);
+            total.own_packets = total.own_packets.wrapping_add(traffic.own_packets);
             total.connections += traffic.connections;
+            total.servers.extend(traffic.servers);
         }
         Ok(total)
+    }
+
+    async fn own_packets(&self, task: &TaskId) -> u64 {
+        let namespace = self
+            .attached
+            .borrow()
+            .get(task)
+            .map(|sandbox| sandbox.namespace.clone());
+        match namespace {
+            Some(namespace) => gate::own_packets(&namespace).await.unwrap_or_default(),
+            None => 0,
+        }
     }
 
     async fn set(&self, task: &TaskId, state: GateState) -> Result<(), exec::Error> {

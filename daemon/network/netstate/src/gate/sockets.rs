@@ -1,6 +1,9 @@
 //! Parses the lists of sockets in `/proc/net`, which need no kernel module.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, SocketAddr},
+};
 
 use model::PortProtocol;
 
@@ -20,6 +23,7 @@ const SYN_RECEIVED: &str = "03";
 /// The client has sent everything, and may still wait for the response.
 const CLOSE_WAIT: &str = "08";
 const LISTEN: &str = "0A";
+const MAX_SERVERS: usize = 3;
 
 /// A summary of a task's sockets, without those at loopback addresses.
 #[derive(Debug, Default)]
@@ -28,6 +32,8 @@ pub struct Sockets {
     pub listening: BTreeSet<Port>,
     /// The TCP connections of clients outside the app.
     pub connections: usize,
+    /// The first few servers outside the app with which the task has a TCP connection, or had one in the last minute.
+    pub servers: BTreeSet<SocketAddr>,
 }
 
 impl Sockets {
@@ -47,11 +53,16 @@ impl Sockets {
         };
         if protocol == PortProtocol::Udp || state == LISTEN {
             self.listening.insert((protocol, port));
-        } else if [ESTABLISHED, SYN_RECEIVED, CLOSE_WAIT].contains(&state)
-            && self.listening.contains(&(protocol, port))
-            && endpoint(remote).is_some_and(|(client, _)| !app.contains(&client))
-        {
-            self.connections += 1;
+            return;
+        }
+
+        let Some(peer) = endpoint(remote).filter(|(address, _)| !app.contains(address)) else {
+            return;
+        };
+        if self.listening.contains(&(protocol, port)) {
+            self.connections += usize::from([ESTABLISHED, SYN_RECEIVED, CLOSE_WAIT].contains(&state));
+        } else if self.servers.len() < MAX_SERVERS {
+            self.servers.insert(peer.into());
         }
     }
 }
@@ -95,6 +106,7 @@ mod tests {
             sockets.add(PortProtocol::Tcp, &format!(" 0: {fields} 0:0 0:0 0"), &app);
             assert_eq!(sockets.connections, connections, "{case}");
         }
+        assert_eq!(sockets.servers, BTreeSet::from([([10, 1, 0, 1], 80).into()]));
         assert_eq!(sockets.listening, BTreeSet::from([(PortProtocol::Tcp, 80)]));
     }
 }
