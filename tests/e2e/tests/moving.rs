@@ -37,6 +37,17 @@ fn the_old_project_survives_every_failure() -> Result<()> {
         .part("ssh", || a_copy_resumes_after_lost_connections(&site))
 }
 
+#[test]
+fn an_import_believes_the_containers() -> Result<()> {
+    let site = Site::new("e2e-moving-facts")?;
+    site.lab
+        .part("a shell's values", || what_the_file_does_not_say_arrives(&site))?;
+    site.lab
+        .part("no file", || a_stack_without_a_file_keeps_its_secrets(&site))?;
+    site.lab
+        .part("shared folders", || a_later_project_brings_its_newest_data(&site))
+}
+
 /// A cluster of two boards, and the old server.
 struct Site {
     lab: Lab,
@@ -359,4 +370,95 @@ fn a_copy_resumes_after_lost_connections(site: &Site) -> Result<()> {
     same(&first_copy, &second.sh(&words(&find)).ok()?)?;
     same(&files, &exec(second, &task(second, "films_web")?, MANIFEST)?)?;
     same(&objects, &site.old_objects()?)
+}
+
+/// A project's file with one service, which has these keys.
+fn file_with(keys: &str) -> String {
+    format!("services:\n  web: {{image: alpine, command: [sleep, '9999'], stop_grace_period: 1s, {keys}}}\n")
+}
+
+/// As CasaOS does, the setup gives `AppID` to Compose alone.
+fn what_the_file_does_not_say_arrives(site: &Site) -> Result<()> {
+    let (old, board) = (site.old(), site.lab.board(1));
+    let web = "environment: [ENCRYPTION_KEY, 'PUID=$PUID'], \
+               volumes: ['../AppData/$AppID/config:/config', './consume:/consume', './acme.json:/acme.json']";
+    let tool = "{image: alpine, profiles: [tools], command: [sh, -c, 'echo dump >/config/rows'], volumes: ['../AppData/$AppID/config:/config']}";
+    let file = format!(
+        "{}  restorer: {tool}\n  stopped: {{image: alpine, command: 'true'}}\n",
+        file_with(web)
+    );
+    let setup = "export AppID=radarr PUID=1000 ENCRYPTION_KEY=correct-horse; echo {} >acme.json; chmod 600 acme.json; \
+                 docker compose up restorer stopped; echo newest >../AppData/radarr/config/rows";
+    site.compose_up(old, "radarr", &file, setup)?;
+    docker(old, "wait radarr-stopped-1")?;
+
+    let said = site
+        .import(&old.docker_host(), "radarr --board board-1 --yes")
+        .ok()?;
+    contains(&said, "AppData/radarr/config")?;
+
+    let facts = "echo $ENCRYPTION_KEY $PUID $(cat /config/rows) $(stat -Lc %a /acme.json) $(ls -A /consume)";
+    same(
+        "correct-horse 1000 newest 400",
+        &exec(board, &task(board, "radarr_web")?, facts)?,
+    )?;
+    let services = board.docker(&[
+        "service",
+        "ls",
+        "-f",
+        "name=radarr",
+        "--format",
+        "{{.Name}} {{.Replicas}}",
+    ]);
+    same("radarr_stopped 0/0\nradarr_web 1/1", &services.ok()?)
+}
+
+/// tmpfs stands in for a server's file system.
+fn a_stack_without_a_file_keeps_its_secrets(site: &Site) -> Result<()> {
+    let (old, board) = (site.old(), site.lab.board(1));
+    let web =
+        file_with("environment: {DB_PASSWORD: correct-horse}, volumes: ['nas:/nas'], networks: [proxy]");
+    let rest = "volumes: {nas: {driver_opts: {type: tmpfs, device: tmpfs, o: size=9m}}}\nnetworks: {proxy: {external: true}}\n";
+    site.compose_up(
+        old,
+        "stack",
+        &format!("{web}{rest}"),
+        "docker network create proxy",
+    )?;
+    script(old, &format!("rm {}/compose.yaml", site.folder("stack")))?;
+
+    let said = site
+        .import(&old.docker_host(), "stack --board board-1 --yes")
+        .ok()?;
+    contains(&said, "Not copied, so keep them: stack_nas")?;
+
+    let variables = lab::ask::bramble(board, &words("app exec stack web env")).ok()?;
+    contains(&variables, "DB_PASSWORD=correct-horse")?;
+    let spec = docker(board, "service inspect stack_web")?;
+    ensure!(spec.contains("size=9m") && !spec.contains("horse"), "{spec}");
+    contains(&spec, &docker(board, "network inspect -f {{.Id}} proxy")?)
+}
+
+fn a_later_project_brings_its_newest_data(site: &Site) -> Result<()> {
+    let (old, board, host) = (site.old(), site.lab.board(1), &site.old().docker_host());
+    let setup = "mkdir -p ../pool/vault; echo monday >../pool/vault/rows";
+    for (project, mount) in [
+        ("manager", "../pool:/pool"),
+        ("vault", "../pool/vault:/data"),
+        ("twin", "../pool:/pool"),
+    ] {
+        site.compose_up(old, project, &file_with(&format!("volumes: ['{mount}']")), setup)?;
+    }
+    let said = site.import(host, "manager --board board-1 --yes").ok()?;
+    contains(&said, "Keep these until all their projects have moved in")?;
+
+    exec(old, "vault-web-1", "echo friday, late >/data/rows")?;
+    contains(&failure(site.import(host, "twin --yes"))?, "has an older version")?;
+    contains(&site.old_state("twin")?, "running")?;
+
+    site.import(host, "vault --yes").ok()?;
+    same(
+        "friday, late",
+        &exec(board, &task(board, "vault_web")?, "cat /data/rows")?,
+    )
 }

@@ -7,6 +7,8 @@ use anyhow::{Context as _, ensure};
 use std::process::{Command, Stdio};
 
 const REMOTE_COMMAND: [&str; 3] = ["docker", "system", "dial-stdio"];
+/// The shell's exit code for a program that it can't find.
+const NOT_FOUND: i32 = 127;
 const OPTIONS: [&str; 5] = [
     "ControlMaster=auto",
     // The login outlasts a question to the user, and ends by itself if this process is killed.
@@ -40,6 +42,10 @@ impl SshLogin {
         ensure!(
             status.code() != Some(255),
             "ssh could not log in: check the address, the user, and the key or password"
+        );
+        ensure!(
+            status.code() != Some(NOT_FOUND),
+            "docker is not in the PATH of ssh's commands there, as on a Synology: link it, with sudo ln -s \"$(command -v docker)\" /usr/bin/"
         );
         ensure!(
             status.success(),

@@ -118,6 +118,11 @@ pub async fn choose_images(
             )));
             continue;
         }
+        if container.has_newer_image {
+            problems.push(danger(format!(
+                "{key}: the old server no longer has the image that the container runs, so the service gets its current {name}."
+            )));
+        }
         let repository = Reference::lenient(&name).familiar_name();
         let mut digests = items(&container.image["RepoDigests"]).iter().map(text);
         let same = match digests.find(|digest| Reference::lenient(digest).familiar_name() == repository) {

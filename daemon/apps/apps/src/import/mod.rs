@@ -1,11 +1,12 @@
 //! Decides how a project of another Docker Engine becomes an app. The command `bramble app import` reads, copies and switches.
 //!
 //! ```text
-//!  OldProject ──→ Source (its files, or rebuilt) ──→ adapt ──→ images ──→ check ──→ transfers ──→ board
+//!  OldProject ──→ Source (its files, or rebuilt) ──→ variables ──→ adapt ──→ images ──→ check ──→ differences ──→ transfers ──→ board
 //! ```
 
 mod adapt;
 mod board;
+mod differences;
 mod images;
 mod old;
 mod rebuild;
@@ -13,26 +14,28 @@ pub mod record;
 #[cfg(test)]
 mod tests;
 mod transfers;
+mod variables;
 
-pub use adapt::{adapt, has_only_old_services};
+pub use adapt::{adapt, has_only_active_services};
 pub use board::{Room, candidates, choose_board, rooms};
 pub use images::{Image, choose_images};
 pub use old::{Container, OldProject};
 pub use rebuild::rebuild;
-pub use transfers::{Data, Transfer, transfers};
+pub use transfers::{Data, Reused, Transfer, transfers};
+pub use variables::recover_variables;
 
 pub(crate) use record::refusal;
 
-use crate::api::{items, text};
 use crate::check::{Check, Choices};
-use crate::cluster::Cluster;
+use crate::cluster::{self, Cluster};
 use crate::images::Pinned;
 use crate::problem::{Field, Problem, Severity};
-use crate::translate::WantedService;
+use crate::translate::{Wanted, WantedService};
 use crate::{Loader, Source};
 use client::ApiClient;
 use management::{Consequence, ConsequenceKind, Verdict};
 use model::errdefs::Error;
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What an import changes about a check.
@@ -41,15 +44,32 @@ pub(crate) struct Context {
     images: BTreeMap<String, Pinned>,
     /// The volumes that the import creates if the cluster lacks them.
     volumes: Vec<String>,
+    /// The same for networks.
+    networks: Vec<String>,
+    /// See [`NewApp::own_folders`].
+    own_folders: BTreeSet<String>,
     /// The old project's name, if its containers are on the boards and will be removed first.
     replaced_project: Option<String>,
 }
 
 impl Context {
     /// Makes the cluster look as it will at the deployment.
-    pub fn anticipate(&self, app: &str, cluster: &mut Cluster, external: &mut BTreeSet<String>) {
+    pub fn anticipate(&self, app: &str, cluster: &mut Cluster, wanted: &mut Wanted) {
         cluster.is_project &= self.replaced_project.as_deref() != Some(app);
-        external.retain(|name| !self.volumes.contains(name));
+        cluster.volumes.extend(self.own_folders.iter().cloned());
+        wanted
+            .external_volumes
+            .retain(|name| !self.volumes.contains(name));
+
+        // Projects that shared a network share it again, whichever of them arrives first.
+        for (name, spec) in &mut wanted.networks {
+            if spec.is_none()
+                && self.networks.contains(name)
+                && cluster::named(&cluster.networks, name).is_none()
+            {
+                *spec = Some(json!({ "Name": name, "Driver": "overlay", "Attachable": true }));
+            }
+        }
     }
 
     /// True while the old containers have the app's ports, names and memory, so that a review must leave those out.
@@ -94,9 +114,24 @@ pub struct NewApp {
     pub source: Source,
     /// Its services' images.
     pub images: Vec<Image>,
+    /// The volumes of folders that get their own copy, although another app has brought a folder around them.
+    pub own_folders: BTreeSet<String>,
+    /// The old project's networks.
+    networks: Vec<String>,
 }
 
 impl NewApp {
+    /// The app for an old project.
+    pub fn new(name: String, source: Source, images: Vec<Image>, old: &OldProject) -> Self {
+        Self {
+            name,
+            source,
+            images,
+            own_folders: BTreeSet::new(),
+            networks: old.networks().cloned().collect(),
+        }
+    }
+
     /// Checks the app. `old`: the project, for a plan; none for the deployment, when the cluster has all that the app needs.
     ///
     /// # Errors
@@ -126,6 +161,8 @@ impl NewApp {
             volumes: mounts
                 .map(|mount| crate::cluster::volume_name(mount).to_owned())
                 .collect(),
+            networks: self.networks.clone(),
+            own_folders: self.own_folders.clone(),
             replaced_project: old.filter(|old| old.board.is_some()).map(|old| old.name.clone()),
         });
         Box::pin(check.run(api, loader, &self.name)).await?;
@@ -133,7 +170,7 @@ impl NewApp {
             .problems
             .retain(|problem| !matches!(problem.field, Field::EmptyFolder(_)));
         if let Some(old) = old.filter(|_| check.is_ready()) {
-            let found = differences(old, &check.wanted.services);
+            let found = differences::differences(old, &check);
             check.problems.extend(found);
         }
         Ok(check)
@@ -142,42 +179,4 @@ impl NewApp {
 
 fn danger(text: String) -> Problem {
     Problem::new(Severity::Question, None, text)
-}
-
-/// Where the file does not describe the containers: it may have been edited, or have taken variables from a shell.
-fn differences(old: &OldProject, services: &[WantedService]) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    for container in &old.containers {
-        let Some(service) = services.iter().find(|service| service.key == container.service()) else {
-            problems.push(danger(format!(
-                "The container {} is not in the file. It is stopped, and stays behind with its data.",
-                container.name()
-            )));
-            continue;
-        };
-        let actual: Vec<&str> = items(&container.details["Config"]["Env"])
-            .iter()
-            .map(text)
-            .collect();
-        let wanted = service
-            .spec
-            .task_template
-            .container_spec
-            .iter()
-            .flat_map(|spec| spec.env.iter().flatten());
-        // A secret's value is a template here.
-        let changed = wanted.filter(|line| !line.contains("{{") && !actual.contains(&line.as_str()));
-        let names: Vec<String> = changed
-            .filter_map(|line| Some(line.split_once('=')?.0.to_owned()))
-            .collect();
-        if !names.is_empty() {
-            problems.push(danger(format!(
-                "{}: the container has other values than the file for {}. If they came from a shell, give them with --env.",
-                service.key,
-                model::first_names(&names)
-            )));
-        }
-    }
-    problems.dedup();
-    problems
 }

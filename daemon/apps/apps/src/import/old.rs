@@ -1,8 +1,14 @@
 //! A project as its Docker Engine describes it. Pure.
 
-use crate::api::{items, text};
+use crate::api::{items, members, text};
 use crate::{names, paths};
+use jiff::SignedDuration;
+use model::Timestamp;
 use serde_json::Value as Json;
+use std::collections::BTreeMap;
+
+/// Containers that have ended within this time were stopped together.
+const STOP_TIME: SignedDuration = SignedDuration::from_mins(10);
 
 /// A Compose project, or a single container.
 #[derive(Clone, Default)]
@@ -13,6 +19,8 @@ pub struct OldProject {
     pub containers: Vec<Container>,
     /// The board with its data, if it runs on this cluster.
     pub board: Option<String>,
+    /// The answers of `docker volume inspect` for its volumes, by their names.
+    pub volumes: BTreeMap<String, Json>,
 }
 
 /// A container of an old project.
@@ -22,6 +30,8 @@ pub struct Container {
     pub details: Json,
     /// The answer of `docker image inspect`.
     pub image: Json,
+    /// True if the engine has dropped the container's image, and `image` is the current image of that name.
+    pub has_newer_image: bool,
 }
 
 impl Container {
@@ -35,6 +45,12 @@ impl Container {
         self.details["State"]["Running"] == true
     }
 
+    /// Its environment.
+    pub(super) fn environment(&self) -> BTreeMap<&str, &str> {
+        let lines = items(&self.details["Config"]["Env"]).iter();
+        lines.filter_map(|line| text(line).split_once('=')).collect()
+    }
+
     /// Its volumes and bind mounts.
     pub fn mounts(&self) -> impl Iterator<Item = &Json> {
         items(&self.details["Mounts"])
@@ -45,6 +61,12 @@ impl Container {
     /// The value of the label `com.docker.compose.NAME`; empty without that label.
     pub fn compose_label(&self, name: &str) -> &str {
         text(&self.details["Config"]["Labels"][format!("com.docker.compose.{name}")])
+    }
+
+    /// Its networks, besides Docker's own.
+    pub(super) fn networks(&self) -> impl Iterator<Item = &String> {
+        let all = members(&self.details["NetworkSettings"]["Networks"]).map(|(name, _)| name);
+        all.filter(|name| !model::PREDEFINED.contains(&name.as_str()))
     }
 
     /// Its key in a compose file.
@@ -83,6 +105,43 @@ impl OldProject {
     /// The mounts of all containers.
     pub fn mounts(&self) -> impl Iterator<Item = &Json> {
         self.containers.iter().flat_map(Container::mounts)
+    }
+
+    /// True if a service runs, or ran until the whole project was stopped.
+    pub(super) fn is_active(&self, service: &str) -> bool {
+        let mut own = self.containers.iter().filter(|one| one.service() == service);
+        if self.containers.iter().any(Container::is_running) {
+            return own.any(Container::is_running);
+        }
+
+        let end = |one: &Container| {
+            text(&one.details["State"]["FinishedAt"])
+                .parse::<Timestamp>()
+                .ok()
+        };
+        let last = self.containers.iter().filter_map(end).max();
+        own.any(|one| {
+            end(one)
+                .zip(last)
+                .is_none_or(|(end, last)| last.duration_since(end) < STOP_TIME)
+        })
+    }
+
+    /// A volume's driver and options, as keys of a compose file. None for an ordinary volume.
+    pub(super) fn volume_settings(&self, name: &str) -> Option<Json> {
+        let volume = self.volumes.get(name)?;
+        let has_options = volume["Options"]
+            .as_object()
+            .is_some_and(|options| !options.is_empty());
+        (has_options || text(&volume["Driver"]) != "local").then(|| {
+            let options = volume["Options"].as_object().cloned().unwrap_or_default();
+            serde_json::json!({ "name": name, "driver": volume["Driver"], "driver_opts": options })
+        })
+    }
+
+    /// The networks of its containers, besides Docker's own.
+    pub(super) fn networks(&self) -> impl Iterator<Item = &String> {
+        self.containers.iter().flat_map(Container::networks)
     }
 
     /// The value of `com.docker.compose.project.NAME` at the last `docker compose up`.

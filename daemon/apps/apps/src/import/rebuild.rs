@@ -4,8 +4,10 @@ use super::old::{Container, OldProject, destination};
 use crate::api::{items, members, text};
 use crate::cluster::volume_name;
 use crate::problem::{Problem, Severity};
-use crate::source::Source;
+use crate::source::{Source, Value};
+use crate::{names, secrets};
 use serde_json::{Map, Value as Json, json};
+use std::collections::BTreeMap;
 
 /// Keys of a service, with their fields in `Config`. Values that come from the image are left out.
 const CONFIG: [(&str, &str); 7] = [
@@ -44,7 +46,7 @@ const DEFAULT_SHM_SIZE: u64 = 64 << 20;
 
 /// The source for a project without a readable file, and what that source lacks.
 pub fn rebuild(old: &OldProject) -> (Source, Vec<Problem>) {
-    let mut file = json!({});
+    let (mut file, mut variables) = (json!({}), BTreeMap::new());
     let note = "The compose file is written from the containers' settings. If you have the original, name it with --file.";
     let mut problems = vec![Problem::new(Severity::Note, None, note)];
     for container in &old.containers {
@@ -60,7 +62,8 @@ pub fn rebuild(old: &OldProject) -> (Source, Vec<Problem>) {
         }
         let mut service = program(container);
         add_host_settings(&mut service, &container.details["HostConfig"]);
-        add_network(&mut service, container, old);
+        add_network(&mut service, container, old, &mut file);
+        lift_passwords(&key, &mut service, &mut variables);
         for (other, condition) in container
             .dependencies()
             .filter(|(other, _)| old.container(other).is_some())
@@ -69,11 +72,11 @@ pub fn rebuild(old: &OldProject) -> (Source, Vec<Problem>) {
         }
         let mounts = container
             .mounts()
-            .map(|one| mount(one, container, &mut file))
+            .map(|one| mount(one, container, old, &mut file))
             .collect();
         set(&mut service, "volumes", mounts);
         file["services"][&key] = service;
-        let lost = left_out(container, old);
+        let lost = left_out(container);
         if !lost.is_empty() {
             problems.push(Problem::new(
                 Severity::Warning,
@@ -84,11 +87,33 @@ pub fn rebuild(old: &OldProject) -> (Source, Vec<Problem>) {
     }
     (
         Source {
-            file: yaml(&file),
+            file: secrets::without_tokens(&yaml(&file)),
+            variables,
             ..Source::default()
         },
         problems,
     )
+}
+
+/// Turns a service's passwords into secret variables: every role can read the file.
+fn lift_passwords(key: &str, service: &mut Json, variables: &mut BTreeMap<String, Value>) {
+    let environment = service.get_mut("environment").and_then(Json::as_object_mut);
+    for (name, value) in environment.into_iter().flatten() {
+        let secret = Value::guess(name, text(value).to_owned());
+        if !secret.is_secret() {
+            continue;
+        }
+
+        let word = |text: &str| names::slug(text).replace('-', "_").to_ascii_uppercase();
+        let mut variable = word(name);
+        while !crate::variables::is_name(&variable)
+            || variables.get(&variable).is_some_and(|other| *other != secret)
+        {
+            variable = format!("OF_{}_{variable}", word(key));
+        }
+        *value = secrets::token(&variable).into();
+        variables.insert(variable, secret);
+    }
 }
 
 /// Sets a key, unless the value is the Engine API's way to say nothing.
@@ -203,7 +228,7 @@ fn add_host_settings(service: &mut Json, host: &Json) {
     }
 }
 
-fn add_network(service: &mut Json, container: &Container, old: &OldProject) {
+fn add_network(service: &mut Json, container: &Container, old: &OldProject, file: &mut Json) {
     let details = &container.details;
     let mode = text(&details["HostConfig"]["NetworkMode"]);
     if let Some(id) = mode.strip_prefix("container:") {
@@ -226,9 +251,23 @@ fn add_network(service: &mut Json, container: &Container, old: &OldProject) {
     let aliases: std::collections::BTreeSet<&str> = aliases
         .filter(|alias| *alias != container.service() && !text(&details["Id"]).starts_with(*alias))
         .collect();
-    if !aliases.is_empty() {
+
+    // Other projects may be on the container's networks too.
+    let own = format!("{}_default", old.name);
+    let shared: Vec<&String> = container.networks().filter(|name| **name != own).collect();
+    for name in &shared {
+        file["networks"][*name]["external"] = true.into();
+        service["networks"][*name]["aliases"] = json!(aliases);
+    }
+    let needs_default = if shared.is_empty() {
+        !aliases.is_empty()
+    } else {
+        container.networks().any(|name| *name == own)
+    };
+    if needs_default {
         service["networks"]["default"]["aliases"] = json!(aliases);
     }
+
     let mut ports = Vec::new();
     for (target, bindings) in members(&details["HostConfig"]["PortBindings"]) {
         ports.extend(items(bindings).iter().map(|binding| {
@@ -245,7 +284,7 @@ fn add_network(service: &mut Json, container: &Container, old: &OldProject) {
 }
 
 /// An entry of a service's `volumes`. A named volume is added to the `file`.
-fn mount(old: &Json, container: &Container, file: &mut Json) -> Json {
+fn mount(old: &Json, container: &Container, project: &OldProject, file: &mut Json) -> Json {
     let (name, target) = (volume_name(old), destination(old));
     let mut new = json!({ "type": old["Type"], "target": target });
     set(&mut new, "read_only", (old["RW"] == false).into());
@@ -254,7 +293,9 @@ fn mount(old: &Json, container: &Container, file: &mut Json) -> Json {
         new["source"] = old["Source"].clone();
     } else if !is_anonymous {
         new["source"] = name.into();
-        file["volumes"][name]["name"] = name.into();
+        file["volumes"][name] = project
+            .volume_settings(name)
+            .unwrap_or_else(|| json!({ "name": name }));
     }
     let asked = items(&container.details["HostConfig"]["Mounts"])
         .iter()
@@ -266,13 +307,9 @@ fn mount(old: &Json, container: &Container, file: &mut Json) -> Json {
 }
 
 /// The container's settings that lead out of the project, as phrases.
-fn left_out(container: &Container, old: &OldProject) -> Vec<String> {
+fn left_out(container: &Container) -> Vec<String> {
     let host = &container.details["HostConfig"];
-    let networks = members(&container.details["NetworkSettings"]["Networks"]).map(|(name, _)| name);
-    let networks = networks.filter(|name| {
-        !model::PREDEFINED.contains(&name.as_str()) && **name != format!("{}_default", old.name)
-    });
-    let mut all: Vec<String> = networks.map(|name| format!("the network {name}")).collect();
+    let mut all = Vec::new();
     for (is_used, phrase) in [
         (!items(&host["Links"]).is_empty(), "the links to other containers"),
         (!items(&host["DeviceRequests"]).is_empty(), "the GPU"),

@@ -18,14 +18,18 @@ fn container(service: &str, needs: &str) -> Container {
         ],
     });
     let image = json!({ "Os": "linux", "Architecture": "amd64", "Config": { "Env": ["PATH=/bin"], "Volumes": { "/files": {} } } });
-    Container { details, image }
+    Container {
+        details,
+        image,
+        has_newer_image: false,
+    }
 }
 
 fn shop() -> OldProject {
     OldProject {
         name: "shop".to_owned(),
         containers: vec![container("db", "")],
-        board: None,
+        ..OldProject::default()
     }
 }
 
@@ -198,13 +202,82 @@ fn a_rebuilt_file_has_only_the_containers_own_settings() {
 }
 
 #[test]
-fn a_variable_from_a_shell_is_missed() {
-    for (price, count) in [("$5", 0), ("", 1)] {
-        let check = checked(&json!({ "image": "postgres:17", "environment": { "PRICE": price } }));
-        assert_eq!(
-            differences(&shop(), &check.wanted.services).len(),
-            count,
-            "{price}"
-        );
+fn a_rebuilt_file_has_no_password_and_keeps_shares_and_networks() {
+    let mut old = shop();
+    old.containers[0].details["Config"]["Env"] = json!(["DB_PASSWORD=correct-horse"]);
+    old.containers[0].details["NetworkSettings"]["Networks"] = json!({ "proxy": {} });
+    let share = json!({ "Driver": "local", "Options": { "type": "nfs", "device": ":/films" } });
+    old.volumes.insert("shop_files".to_owned(), share);
+
+    let (source, _) = rebuild(&old);
+    for expected in [
+        "DB_PASSWORD: \"${DB_PASSWORD}\"",
+        "device: \":/films\"",
+        "proxy:\n    external: true",
+    ] {
+        assert!(source.file.contains(expected), "{}", source.file);
+    }
+    assert!(!source.file.contains("horse") && source.variables["DB_PASSWORD"].is_secret());
+}
+
+fn project_with(environment: &Json, folder: &str) -> Json {
+    let volumes = json!([{ "type": "bind", "source": folder, "target": "/db" }]);
+    json!({ "services": { "db": { "environment": environment, "volumes": volumes } } })
+}
+
+#[test]
+fn differences_are_found_in_both_directions() {
+    let same = json!({ "PRICE": "$5" });
+    for (environment, folder, expected) in [
+        (&same, "./db", vec![]),
+        (&json!({ "PRICE": "" }), "./db", vec![Severity::Question]),
+        (&json!({ "PRICE": null }), "./db", vec![Severity::Question]),
+        (
+            &json!({ "PRICE": "$5", "NEW": "1" }),
+            "./db",
+            vec![Severity::Question],
+        ),
+        (&same, "./other", vec![Severity::Question]),
+        (&same, "/DATA/AppData/config", vec![Severity::Error]),
+    ] {
+        let found = differences::of_project(&shop(), &project_with(environment, folder), &Source::default());
+        assert_eq!(severities(&found), expected, "{environment} {folder}");
+    }
+}
+
+#[test]
+fn variables_are_recovered_only_where_the_file_is_wrong() {
+    let markers =
+        [("64301", "AMOUNT"), ("64302", "AppID")].map(|(marker, name)| (marker.to_owned(), name.to_owned()));
+    let marked = project_with(&json!({ "PRICE": "$64301" }), "../64302/db");
+    let recovered = |as_written: &Json| {
+        let found = variables::values_of(&marked, as_written, &markers.clone().into(), &shop());
+        json!(found)
+    };
+
+    let without = project_with(&json!({ "PRICE": "$" }), "../db");
+    assert_eq!(recovered(&without), json!({ "AMOUNT": "5", "AppID": "shop" }));
+    let with_defaults = project_with(&json!({ "PRICE": "$5" }), "../shop/db");
+    assert_eq!(recovered(&with_defaults), json!({}));
+}
+
+#[test]
+fn only_active_services_and_their_dependencies_get_replicas() {
+    let state = |mut one: Container, state: Json| {
+        one.details["State"] = state;
+        one
+    };
+    let ended = |time: &str| json!({ "Running": false, "FinishedAt": format!("2027-01-05T{time}:00Z") });
+    let project = json!({ "services": { "web": {}, "setup": {}, "tool": {} } });
+
+    for of_web in [json!({ "Running": true }), ended("12:00")] {
+        let containers = vec![
+            state(container("web", "setup:service_completed_successfully"), of_web),
+            state(container("setup", ""), ended("08:00")),
+            state(container("tool", ""), ended("09:00")),
+        ];
+        let changes = adapt::changes(&project, &OldProject { containers, ..shop() }, &[], &|_| false);
+        let is_off = ["web", "setup", "tool"].map(|key| changes["services"][key]["deploy"]["replicas"] == 0);
+        assert_eq!(is_off, [false, false, true]);
     }
 }

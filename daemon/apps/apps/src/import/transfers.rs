@@ -1,11 +1,12 @@
 //! Pairs the old containers' mounts with the app's volumes, and names the data that stays behind. Pure.
 
 use super::danger;
-use super::old::{OldProject, destination};
+use super::old::{Container, OldProject, destination};
 use crate::api::text;
 use crate::check::Check;
 use crate::cluster::{mount_label, mounts, subpath, volume_name};
 use crate::problem::{Problem, Severity};
+use crate::{board_paths, names};
 use model::{FOLDER_LABEL, Labels, Mount, STACK_LABEL};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
@@ -22,6 +23,17 @@ pub struct Transfer {
     pub labels: Labels,
 }
 
+/// A volume or folder of the old host, whose files an existing volume is expected to have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reused {
+    /// A volume's name, or a folder's absolute path.
+    pub from: String,
+    /// The volume on the cluster.
+    pub volume: String,
+    /// The folder in that volume; empty for its top.
+    pub subpath: String,
+}
+
 /// What becomes of a project's data.
 #[derive(Debug, Default)]
 pub struct Data {
@@ -29,6 +41,12 @@ pub struct Data {
     pub transfers: Vec<Transfer>,
     /// The boards of the existing volumes that the app takes as they are.
     pub boards: BTreeSet<String>,
+    /// What is not copied, since another project has brought it.
+    pub reused: Vec<Reused>,
+    /// The volumes for [`super::NewApp::own_folders`].
+    pub own_folders: BTreeSet<String>,
+    /// The volumes and folders with data that the app does not get.
+    pub left_behind: BTreeSet<String>,
     /// What is not copied.
     pub problems: Vec<Problem>,
 }
@@ -53,6 +71,22 @@ pub(super) fn is_skipped(mount: &Json, old: &OldProject, skipped: &[String]) -> 
 /// Decides on each mount. `skipped`: volumes and folders that the user leaves behind. `own`: the volumes of an earlier attempt.
 pub fn transfers(check: &Check, old: &OldProject, skipped: &[String], own: &BTreeSet<String>) -> Data {
     let mut data = Data::default();
+    let is_missing = |container: &&Container| {
+        check
+            .wanted
+            .services
+            .iter()
+            .all(|one| one.key != container.service())
+    };
+    let missing = old
+        .containers
+        .iter()
+        .filter(is_missing)
+        .flat_map(Container::mounts);
+    let lost = missing.chain(old.mounts().filter(|mount| is_skipped(mount, old, skipped)));
+    data.left_behind
+        .extend(lost.map(origin).filter(|from| is_data(from)).map(str::to_owned));
+
     for name in skipped {
         data.report(
             match old
@@ -80,37 +114,28 @@ pub fn transfers(check: &Check, old: &OldProject, skipped: &[String], own: &BTre
         for mount in of_service.filter(|mount| !is_skipped(mount, old, skipped)) {
             let new = mounts(&service.spec).find(|new| new.target.as_deref() == Some(destination(mount)));
             match new.filter(|new| new.kind.as_deref() == Some("volume")) {
-                Some(new) => data.add(check, old, own, origin(mount), new),
+                Some(new) => data.add(check, old, own, mount, new),
                 // A path on the board stays where it is.
                 None if new.is_some() && old.board.is_some() => {}
-                None => data.problems.extend(without_volume(check, old, mount)),
+                None => data.add_without_volume(check, old, mount),
             }
         }
+    }
+
+    let arriving = data
+        .transfers
+        .iter()
+        .map(|one| &one.from)
+        .chain(data.reused.iter().map(|one| &one.from));
+    for from in arriving {
+        data.left_behind.remove(from);
     }
     data
 }
 
-fn without_volume(check: &Check, old: &OldProject, mount: &Json) -> Option<Problem> {
-    let from = origin(mount);
-    let is_origin = |path: &&String| old.locate(path).as_deref() == Some(from);
-    if let Some(path) = check.wanted.mounted.iter().find(is_origin) {
-        let file = check.source.files.get(path)?;
-        let is_binary = !file.is_secret() && file.text().is_none_or(|text| text.contains('\0'));
-        return (is_binary && mount["RW"] == true).then(|| {
-            danger(format!("{from} comes along as it is now, and is read-only. If it is a database, mount its folder on the old host first."))
-        });
-    }
-    Some(match from.starts_with('/') && spec::folder(from).is_none() {
-        true => Problem::new(
-            Severity::Note,
-            None,
-            format!("{from} belongs to the system, so the app gets that of its board."),
-        ),
-        false => danger(format!(
-            "{from} stays behind: the app has no volume at {}.",
-            destination(mount)
-        )),
-    })
+/// False of a path that belongs to the system.
+fn is_data(from: &str) -> bool {
+    !from.starts_with('/') || spec::folder(from).is_some()
 }
 
 impl Data {
@@ -120,7 +145,60 @@ impl Data {
         }
     }
 
-    fn add(&mut self, check: &Check, old: &OldProject, own: &BTreeSet<String>, from: &str, new: &Mount) {
+    fn add_without_volume(&mut self, check: &Check, old: &OldProject, mount: &Json) {
+        let from = origin(mount);
+        let is_origin = |path: &&String| old.locate(path).as_deref() == Some(from);
+        if let Some(path) = check.wanted.mounted.iter().find(is_origin) {
+            // Programs keep state in binary and in private files, such as a database or acme.json.
+            let is_state = check.source.files.get(path).is_some_and(|file| {
+                file.private_to.is_some()
+                    || !file.is_secret() && file.text().is_none_or(|text| text.contains('\0'))
+            });
+            if is_state && mount["RW"] == true {
+                self.report(danger(format!(
+                    "{from} comes along as it is now, and is read-only. If the program writes to it, mount its folder on the old host first."
+                )));
+            }
+        } else if is_data(from) {
+            self.left_behind.insert(from.to_owned());
+            self.report(danger(format!(
+                "{from} stays behind: the app has no volume at {}.",
+                destination(mount)
+            )));
+        } else {
+            let text = format!("{from} belongs to the system, so the app gets that of its board.");
+            self.report(Problem::new(Severity::Note, None, text));
+        }
+    }
+
+    /// Plans for a mount whose place in the app is a volume that another project has brought.
+    fn reuse(&mut self, check: &Check, old: &OldProject, mount: &Json, new: &Mount) {
+        let (from, volume) = (origin(mount), new.source.clone().unwrap_or_default());
+
+        // That copy of the project's own folder is old, and was made while the project wrote to it.
+        let mut paths = check.wanted.folders.keys();
+        let own = paths.find(|path| old.locate(path).as_deref() == Some(from));
+        if let Some(path) = own.filter(|_| mount["RW"] == true && !subpath(new).is_empty()) {
+            self.own_folders.insert(if path.starts_with('/') {
+                board_paths::volume(path)
+            } else {
+                names::folder_volume(&check.name, path)
+            });
+            return;
+        }
+
+        let reused = Reused {
+            from: from.to_owned(),
+            volume,
+            subpath: subpath(new).to_owned(),
+        };
+        if !self.reused.contains(&reused) {
+            self.reused.push(reused);
+        }
+    }
+
+    fn add(&mut self, check: &Check, old: &OldProject, own: &BTreeSet<String>, mount: &Json, new: &Mount) {
+        let from = origin(mount);
         let volume = new.source.clone().unwrap_or_default();
         let options = new.volume_options.clone().unwrap_or_default();
         let has_driver = options.driver_config.is_some_and(|driver| {
@@ -150,12 +228,13 @@ impl Data {
                 None,
                 format!("The app takes over the volume {volume} as it is."),
             ),
-            _ if has_driver => danger(format!(
-                "{from} is not copied: its driver or options say where its files are. The boards need access to that place."
-            )),
-            _ if is_taken && is_shared => danger(format!(
-                "{from} is not copied: the app gets the cluster's volume {volume} as it is."
-            )),
+            _ if has_driver => {
+                self.left_behind.insert(from.to_owned());
+                danger(format!(
+                    "{from} is not copied: its driver or options say where its files are. The boards need access to that place."
+                ))
+            }
+            _ if is_taken && is_shared => return self.reuse(check, old, mount, new),
             _ if is_taken => Problem::error(
                 None,
                 format!(
@@ -172,9 +251,12 @@ impl Data {
                     labels,
                 });
             }
-            _ => danger(format!(
-                "{from} stays behind: the volumes of single replicas are not copied."
-            )),
+            _ => {
+                self.left_behind.insert(from.to_owned());
+                danger(format!(
+                    "{from} stays behind: the volumes of single replicas are not copied."
+                ))
+            }
         };
         self.report(problem);
     }

@@ -22,7 +22,7 @@ use journal::Journal;
 use listing::Entry;
 use management::api;
 use model::errdefs::Error;
-use model::{FileChange, FileEntry};
+use model::{FileChange, FileEntry, FileKind};
 use std::path::Path;
 use std::time::Duration;
 
@@ -52,6 +52,15 @@ pub struct Progress {
     pub total: u64,
 }
 
+/// The result of a pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Copied {
+    /// The size of the files that were sent.
+    pub bytes: u64,
+    /// False if the source, and so the volume, is empty.
+    pub has_files: bool,
+}
+
 /// The copy of one source into one volume.
 pub struct Copier<'a> {
     /// The container that has the source mounted.
@@ -71,7 +80,7 @@ impl Copier<'_> {
     ///
     /// # Errors
     /// If the source can't be read, the volume can't be written, or a connection stays lost.
-    pub async fn pass(&self, pass: Pass, progress: &dyn Fn(Progress)) -> Result<Progress> {
+    pub async fn pass(&self, pass: Pass, progress: &dyn Fn(Progress)) -> Result<Copied> {
         // The app is down during the last pass, so the caller must learn of a failure at once.
         let mut delays = RETRY_DELAYS.into_iter().filter(|_| pass == Pass::Live);
         loop {
@@ -86,7 +95,7 @@ impl Copier<'_> {
         }
     }
 
-    async fn attempt(&self, pass: Pass, progress: &dyn Fn(Progress)) -> Result<Progress> {
+    async fn attempt(&self, pass: Pass, progress: &dyn Fn(Progress)) -> Result<Copied> {
         let entries = self.reader.list(self.source).await?;
         let journal = Journal::new(self.journals, self.source, self.target);
         let changes = self.compare(&entries).await?.changes(&journal.read().await?);
@@ -129,7 +138,44 @@ impl Copier<'_> {
         {
             bail!("{path:?} differs after the copy: stop other programs that write there, and try again");
         }
-        Ok(Progress { bytes: done, total })
+
+        let is_copied = |entry: &Entry| !entry.path.is_empty() && entry.kind() != FileKind::Other;
+        Ok(Copied {
+            bytes: total,
+            has_files: entries.iter().any(is_copied),
+        })
+    }
+
+    /// A file of the source that the volume's folder `subpath` lacks, or has in an older version. Changes nothing.
+    ///
+    /// # Errors
+    /// If either side can't be listed.
+    pub async fn first_lacking(&self, subpath: &str) -> Result<Option<String>> {
+        let mut entries = self.reader.list(self.source).await?;
+        entries.retain(|entry| entry.kind() == FileKind::File);
+
+        let mut is_present = vec![false; entries.len()];
+        let on_line = |line: &[u8]| {
+            if let Ok(copy) = serde_json::from_slice::<FileEntry>(line)
+                && let Ok(at) = entries.binary_search_by(|entry| str::cmp(&entry.path, &copy.name))
+            {
+                let (entry, time) = (&entries[at], copy.modified.as_second());
+                is_present[at] = time > entry.modified || (time, copy.size) == (entry.modified, entry.size);
+            }
+        };
+        let call = api::walk_files(&self.target.node, &self.target.volume, &format!("/{subpath}"));
+        match in_time(
+            BOARD_TIMEOUT,
+            self.cluster.upload(call, Upload::default(), on_line),
+        )
+        .await?
+        {
+            Err(error) if !client::is_missing(&error) => return Err(error.into()),
+            _ => {}
+        }
+
+        let lacking = is_present.iter().position(|is_present| !is_present);
+        Ok(lacking.map(|at| entries[at].path.to_string()))
     }
 
     async fn compare<'e>(&self, entries: &'e [Entry]) -> Result<Comparison<'e>> {

@@ -178,7 +178,7 @@ mod tests {
         let request = creation(
             &Container {
                 details,
-                image: Value::Null,
+                ..Container::default()
             },
             &OldProject::default(),
         );

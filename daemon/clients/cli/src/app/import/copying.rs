@@ -4,12 +4,12 @@ use super::Job;
 use super::plan::Plan;
 use super::probe::Probe;
 use crate::terminal::{show_progress, size};
-use anyhow::{Context as _, Result, ensure};
-use apps::import::{Image, Transfer};
+use anyhow::{Context as _, Result, bail, ensure};
+use apps::import::{Image, Reused, Transfer};
 use client::Upload;
 use http::Method;
 use management::api::{self, Call};
-use model::{Node, Volume};
+use model::Node;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -23,10 +23,11 @@ const SMALL_PASS: u64 = 64 << 20;
 const REPORT_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-pub(super) fn source_of(transfer: &Transfer) -> Source {
-    match transfer.from.starts_with('/') {
-        true => Source::Folder(transfer.from.clone()),
-        false => Source::Volume(transfer.from.clone()),
+pub(super) fn source_of(from: &str) -> Source {
+    if from.starts_with('/') {
+        Source::Folder(from.to_owned())
+    } else {
+        Source::Volume(from.to_owned())
     }
 }
 
@@ -162,8 +163,9 @@ impl Job {
             return Ok(0);
         };
         let (journals, mut sent) = (self.journals(), 0_u64);
+        let mut filled = Vec::new();
         for transfer in &plan.transfers {
-            let (source, volume) = (source_of(transfer), &transfer.volume);
+            let (source, volume) = (source_of(&transfer.from), &transfer.volume);
             show_progress(&format!("Comparing {volume}"));
             let target = Place::find(&self.cluster, volume).await?;
             let copier = Copier {
@@ -180,21 +182,47 @@ impl Job {
                     size(now.total)
                 ))
             };
-            sent = sent.saturating_add(Box::pin(copier.pass(pass, &show)).await?.total);
+            let copied = Box::pin(copier.pass(pass, &show)).await?;
+            sent = sent.saturating_add(copied.bytes);
+            filled.extend(copied.has_files.then_some(volume));
         }
-        for transfer in &plan.transfers {
-            Box::pin(self.wait_for_report(&transfer.volume)).await?;
+        for volume in filled {
+            Box::pin(self.wait_for_report(volume)).await?;
+        }
+        for reused in plan.reused.iter().filter(|_| pass == Pass::Last) {
+            Box::pin(self.verify(reused)).await?;
         }
         show_progress("");
         Ok(sent)
     }
 
+    /// Fails unless a copy that another project has brought has all the files of this project's source.
+    pub(super) async fn verify(&self, reused: &Reused) -> Result<()> {
+        let Reused {
+            from,
+            volume,
+            subpath,
+        } = reused;
+        show_progress(&format!("Comparing {volume}"));
+        let copier = Copier {
+            reader: self.reader.get().context("the old server's files are not open")?,
+            source: &source_of(from),
+            cluster: &self.cluster,
+            target: &Place::find(&self.cluster, volume).await?,
+            journals: &self.journals(),
+        };
+
+        let Some(path) = Box::pin(copier.first_lacking(subpath)).await? else {
+            return Ok(());
+        };
+        bail!(
+            "{from} is shared with the volume {volume}, which lacks {path:?} or has an older version. Bring the new files over with \
+             bramble files upload, or take the volume as it is with --skip {from}"
+        )
+    }
+
     /// Until the leader knows that a volume has files, it could start the volume's service on another board, with an empty volume.
     async fn wait_for_report(&self, name: &str) -> Result<()> {
-        let volume: Volume = self.cluster.get(&format!("/volumes/{name}")).await?;
-        if volume.status.is_some_and(|status| status.empty) {
-            return Ok(());
-        }
         let begun = tokio::time::Instant::now();
         loop {
             let known = self.cluster.call(api::local_volumes()).await?;

@@ -52,6 +52,16 @@ fn project_of(listed: &Value) -> &str {
         .unwrap_or_default()
 }
 
+fn is_bind_in(mount: &Value, folder: &str) -> bool {
+    mount["Type"] == "bind" && Path::new(text(&mount["Source"])).starts_with(folder)
+}
+
+/// True if a mount has files of a volume or folder.
+fn overlaps(mount: &Value, source: &str) -> bool {
+    let is_around = mount["Type"] == "bind" && Path::new(source).starts_with(text(&mount["Source"]));
+    mount["Name"] == source || is_bind_in(mount, source) || is_around
+}
+
 impl Engine {
     pub async fn connect(options: &Import, cluster: &ApiClient) -> Result<Self> {
         let (api, title) = match options.host.as_str() {
@@ -99,16 +109,7 @@ impl Engine {
     pub async fn inspect(&self, project: &str) -> Result<OldProject> {
         let mut containers = Vec::new();
         for listed in self.listed.iter().filter(|listed| project_of(listed) == project) {
-            let details: Value = self
-                .api
-                .get(&format!("/containers/{}/json", text(&listed["Id"])))
-                .await?;
-            let image = self
-                .api
-                .get::<Value>(&format!("/images/{}/json", text(&details["Image"])))
-                .await;
-            let image = image.with_context(|| format!("inspecting the image {}", text(&listed["Image"])))?;
-            containers.push(Container { details, image });
+            containers.push(Box::pin(self.container(text(&listed["Id"]))).await?);
         }
         containers.sort_by(|one, other| one.name().cmp(other.name()));
         let first = containers.first().with_context(|| {
@@ -130,21 +131,60 @@ impl Engine {
         let board = self
             .is_cluster
             .then(|| boards.pop_first().unwrap_or_else(|| board_of(first)));
+
+        let mut volumes = BTreeMap::new();
+        let mounts = containers.iter().flat_map(Container::mounts);
+        for name in mounts
+            .filter_map(|mount| mount["Name"].as_str())
+            .filter(|_| !self.is_cluster)
+        {
+            volumes.insert(name.to_owned(), self.api.get(&format!("/volumes/{name}")).await?);
+        }
+
         Ok(OldProject {
             name: project.to_owned(),
             containers,
             board,
+            volumes,
         })
+    }
+
+    async fn container(&self, id: &str) -> Result<Container> {
+        let mut details: Value = self.api.get(&format!("/containers/{id}/json")).await?;
+        let name = text(&details["Config"]["Image"]).to_owned();
+        let inspect = async |image: &str| self.api.get::<Value>(&format!("/images/{image}/json")).await;
+
+        // With containerd's image store, a new build drops the image of a container that still runs.
+        let own = inspect(text(&details["Image"])).await;
+        let has_newer_image = own.as_ref().is_err_and(client::is_missing);
+        let image = if has_newer_image {
+            inspect(&name).await
+        } else {
+            own
+        };
+        let image = image.with_context(|| format!("inspecting the image {name}"))?;
+        if has_newer_image {
+            details["Image"] = image["Id"].clone();
+        }
+
+        Ok(Container {
+            details,
+            image,
+            has_newer_image,
+        })
+    }
+
+    /// True if another project, running or not, mounts a volume or folder, or a part of it; or if one that runs writes around it.
+    pub fn has_other_users(&self, project: &str, source: &str) -> bool {
+        let others = self.listed.iter().filter(|listed| project_of(listed) != project);
+        let mut mounts = others.flat_map(|listed| listed["Mounts"].as_array().into_iter().flatten());
+        mounts.any(|mount| mount["Name"] == source || is_bind_in(mount, source))
+            || !self.other_writers(project, source).is_empty()
     }
 
     /// The other running projects that can write to a volume or folder.
     pub fn other_writers(&self, project: &str, source: &str) -> Vec<String> {
-        let writes = |mount: &Value| {
-            let path = Path::new(text(&mount["Source"]));
-            let overlaps =
-                mount["Type"] == "bind" && (path.starts_with(source) || Path::new(source).starts_with(path));
-            mount["RW"] == true && (mount["Name"] == source || overlaps)
-        };
+        let writes = |mount: &Value| mount["RW"] == true && overlaps(mount, source);
         let running = self.listed.iter().filter(|listed| listed["State"] == "running");
         let writers = running.filter(|listed| listed["Mounts"].as_array().into_iter().flatten().any(writes));
         let names: BTreeSet<&str> = writers.map(project_of).filter(|name| *name != project).collect();

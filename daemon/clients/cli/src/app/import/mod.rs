@@ -191,12 +191,42 @@ impl Job {
         Box::pin(self.switch(&plan, signals)).await?;
         // Journals only save time, and are of no use now.
         let _ = tokio::fs::remove_dir_all(self.journals()).await;
-        let (project, host) = (&self.old.name, &self.engine.title);
-        println!(
-            "The old files of {project} stay on {host}. Delete them once {} has a backup.",
-            self.name
-        );
+        self.advise(&plan);
         Ok(())
+    }
+
+    /// Says which of the old files can go. Other projects may still need a shared folder.
+    fn advise(&self, plan: &plan::Plan) {
+        println!(
+            "The old files of {} stay on {}.",
+            self.old.name, self.engine.title
+        );
+
+        let copied = plan.transfers.iter().map(|transfer| transfer.from.as_str());
+        let (shared, own): (Vec<&str>, Vec<&str>) =
+            copied.partition(|from| self.engine.has_other_users(&self.old.name, from));
+        if !own.is_empty() {
+            println!(
+                "Copied and compared: {}. You can delete these once {} has a backup.",
+                own.join(", "),
+                self.name
+            );
+        }
+
+        let shared = shared
+            .into_iter()
+            .chain(plan.reused.iter().map(|reused| reused.from.as_str()));
+        let shared: Vec<&str> = shared.collect();
+        if !shared.is_empty() {
+            println!(
+                "Keep these until all their projects have moved in: {}.",
+                shared.join(", ")
+            );
+        }
+        if !plan.left_behind.is_empty() {
+            let names: Vec<&str> = plan.left_behind.iter().map(String::as_str).collect();
+            println!("Not copied, so keep them: {}.", names.join(", "));
+        }
     }
 
     async fn agree(&self) -> Result<()> {

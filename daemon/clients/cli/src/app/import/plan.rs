@@ -5,12 +5,12 @@ use super::copying::source_of;
 use crate::app::report;
 use crate::terminal::{show_progress, size};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use apps::import::{self, NewApp, Transfer};
+use apps::import::{self, NewApp, Reused, Transfer};
 use apps::{Problem, Severity};
 use client::Upload;
 use management::UnfinishedImport;
 use model::{FileEntry, Node, first_names};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use workflows::copy::{Reader, Source};
 use workflows::files::Place;
 
@@ -20,6 +20,8 @@ const BYTES_PER_ENTRY: u64 = 2048;
 pub(super) struct Plan {
     pub app: NewApp,
     pub transfers: Vec<Transfer>,
+    pub reused: Vec<Reused>,
+    pub left_behind: BTreeSet<String>,
     pub record: UnfinishedImport,
     /// The [`import::questions`] that the user has seen.
     pub questions: BTreeMap<String, String>,
@@ -81,21 +83,33 @@ impl Job {
             &first.description.platform,
         ))
         .await;
-        let app = NewApp {
-            name: self.name.clone(),
-            source,
-            images,
-        };
-        let check = Box::pin(app.check(api, &self.loader, Some(old))).await?;
+        let mut app = NewApp::new(self.name.clone(), source, images, old);
+        let mut check = Box::pin(app.check(api, &self.loader, Some(old))).await?;
+
+        let mut own = record.volumes.clone();
+        let tentative = import::transfers(&check, old, &self.options.skipped, &own);
+        app.own_folders = tentative.own_folders;
+        if !app.own_folders.is_empty() {
+            own.extend(app.own_folders.iter().cloned());
+            check = Box::pin(app.check(api, &self.loader, Some(old))).await?;
+            let text = "The project's own folders get a new copy: that in the folder around them is older.";
+            findings.add(Severity::Note, text.to_owned());
+        }
         findings
             .problems
             .extend(problems.into_iter().chain(check.problems.iter().cloned()));
         findings.ensure_no_error()?;
         ensure!(check.is_ready(), "its file has no services");
 
-        let data = import::transfers(&check, old, &self.options.skipped, &record.volumes);
+        let data = import::transfers(&check, old, &self.options.skipped, &own);
         findings.problems.extend(data.problems);
         findings.ensure_no_error()?;
+
+        // A folder can be shared again only on the board of the folder around it.
+        let is_near = |node: &Node| tentative.boards.contains(&node.description.hostname);
+        if boards.iter().any(is_near) {
+            boards.retain(is_near);
+        }
         boards.retain(|node| data.boards.is_empty() || data.boards.contains(&node.description.hostname));
         ensure!(
             !boards.is_empty(),
@@ -107,7 +121,17 @@ impl Job {
             let verb = if image.copied_id.is_some() { "copy" } else { "pull" };
             format!("{verb:9} image {}, for {}", image.reference(), image.service)
         }));
+        Box::pin(self.open_reader(&data.transfers, &data.reused)).await?;
         let bytes = Box::pin(self.measure(&data.transfers, findings)).await?;
+        for reused in &data.reused {
+            findings.steps.push(format!(
+                "reuse     the copy of {} in {}",
+                reused.from, reused.volume
+            ));
+            if let Err(error) = Box::pin(self.verify(reused)).await {
+                findings.add(Severity::Error, format!("{error:#}."));
+            }
+        }
         let images = Box::pin(self.missing_image_bytes(&app)).await;
         match import::choose_board(&import::rooms(api, &boards).await?, bytes, images) {
             Ok(board) => record.board = board,
@@ -124,6 +148,8 @@ impl Job {
         Ok(Box::new(Plan {
             app,
             transfers: data.transfers,
+            reused: data.reused,
+            left_behind: data.left_behind,
             record,
             questions: import::questions(&check),
         }))
@@ -175,22 +201,39 @@ impl Job {
         }
     }
 
-    /// Opens the reader, and returns the bytes that the board has yet to store.
-    async fn measure(&self, transfers: &[Transfer], findings: &mut Findings) -> Result<u64> {
-        if transfers.is_empty() {
-            return Ok(0);
+    async fn open_reader(&self, transfers: &[Transfer], reused: &[Reused]) -> Result<()> {
+        let all = transfers
+            .iter()
+            .map(|one| &one.from)
+            .chain(reused.iter().map(|one| &one.from));
+        let sources: Vec<Source> = all
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .map(|from| source_of(from))
+            .collect();
+        if !sources.is_empty() {
+            show_progress("Measuring the data");
+            let opened = Reader::open(
+                &self.engine.api,
+                &self.old.name,
+                self.old.board.as_deref(),
+                &sources,
+            )
+            .await?;
+            self.reader.get_or_init(|| opened);
         }
-        show_progress("Measuring the data");
-        let sources: Vec<Source> = transfers.iter().map(source_of).collect();
-        let opened = Reader::open(
-            &self.engine.api,
-            &self.old.name,
-            self.old.board.as_deref(),
-            &sources,
-        )
-        .await?;
-        let (reader, mut total) = (self.reader.get_or_init(|| opened), 0_u64);
-        for (transfer, source) in transfers.iter().zip(&sources) {
+        Ok(())
+    }
+
+    /// Returns the bytes that the board has yet to store.
+    async fn measure(&self, transfers: &[Transfer], findings: &mut Findings) -> Result<u64> {
+        let Some(reader) = self.reader.get() else {
+            return Ok(0);
+        };
+
+        let mut total = 0_u64;
+        for transfer in transfers {
+            let source = &source_of(&transfer.from);
             let found = Box::pin(reader.measure(source)).await?;
             findings.steps.push(format!(
                 "copy      {source} to {}: {}",

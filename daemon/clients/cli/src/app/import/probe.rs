@@ -107,7 +107,7 @@ fn first_entry(archive: &[u8]) -> Result<Found> {
     }
     ensure!(
         kind.is_file() && size <= MAX_SOURCE as u64,
-        "an app can only have regular files of up to {} KiB: mount this file's folder instead",
+        "an app can only have regular files of up to {} KiB: mount this file's folder instead, or leave the file behind with --skip",
         MAX_SOURCE >> 10
     );
     let mut bytes = Vec::new();
@@ -115,10 +115,17 @@ fn first_entry(archive: &[u8]) -> Result<Found> {
         entry.read_to_end(&mut bytes)? as u64 == size,
         "the connection was lost"
     );
-    let executable = entry.header().mode()? & 0o100 != 0;
+
+    let (header, id) = (entry.header(), |number: std::io::Result<u64>| {
+        u32::try_from(number.ok()?).ok()
+    });
+    let mode = header.mode()?;
     Ok(Found::File(File {
         content: Content::Plain(bytes),
-        executable,
+        executable: mode & 0o100 != 0,
+        private_to: id(header.uid())
+            .zip(id(header.gid()))
+            .filter(|_| mode & 0o077 == 0),
     }))
 }
 

@@ -25,11 +25,17 @@ impl Job {
         }
         let mut seen = BTreeSet::new();
         let mut preview = Box::pin(self.complete(&mut source, &mut seen)).await?;
+        let recovering = import::recover_variables(&self.loader, &mut source, &preview, &self.old);
+        if let Some(note) = Box::pin(recovering).await? {
+            problems.push(note);
+            preview = Box::pin(self.complete(&mut source, &mut seen)).await?;
+        }
+
         for profile in std::mem::take(&mut preview.profiles) {
             let mut wider = source.clone();
             wider.profiles = preview.source.profiles.iter().cloned().chain([profile]).collect();
             let check = Box::pin(self.complete(&mut wider, &mut seen.clone())).await?;
-            if import::has_only_old_services(&check, &self.old) {
+            if import::has_only_active_services(&check, &preview, &self.old) {
                 (source, preview) = (wider, check);
             }
         }
@@ -40,8 +46,9 @@ impl Job {
             &self.old,
             &self.options.skipped,
         );
-        if let Some(note) = Box::pin(adapting).await? {
-            problems.push(note);
+        let notes = Box::pin(adapting).await?;
+        if !notes.is_empty() {
+            problems.extend(notes);
             preview = Box::pin(self.complete(&mut source, &mut seen)).await?;
         }
         Ok((source, preview))
@@ -128,6 +135,23 @@ impl Job {
                 if !seen.insert(path.clone()) {
                     continue;
                 }
+
+                // The program still needs a file at that place.
+                let place = self.old.locate(path);
+                if seems_file
+                    && self
+                        .options
+                        .skipped
+                        .iter()
+                        .any(|name| place.is_some() && self.old.locate(name) == place)
+                {
+                    let is_folder = matches!(Box::pin(self.read(path)).await, Ok(Found::Folder));
+                    if !is_folder {
+                        source.files.insert(path.clone(), File::new(""));
+                        continue;
+                    }
+                }
+
                 match Box::pin(self.read(path)).await? {
                     Found::File(file) => source.files.extend([(path.clone(), file)]),
                     Found::Folder if seems_file => source.folders.extend([path.clone()]),
