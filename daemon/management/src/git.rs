@@ -22,12 +22,57 @@ pub struct GitRepository {
     /// The URL that `git clone` takes, without a login.
     #[serde(rename = "URL")]
     pub url: String,
-    /// The branch; empty for the default branch.
+    /// The branch or tag; empty for the default branch.
     pub branch: String,
     /// The compose file or its folder; empty for the top folder.
     pub path: String,
     /// Certificates to trust beside the system's, in PEM.
     pub root: String,
+}
+
+impl GitRepository {
+    /// Turns the address of a folder, file or tag in a browser into the repository's URL, with the branch and the path.
+    pub fn split_browser_url(&mut self) {
+        // GitLab, Gitea and Forgejo, GitHub.
+        const VIEWS: [&str; 8] = [
+            "/-/tree/",
+            "/-/blob/",
+            "/-/tags/",
+            "/src/branch/",
+            "/src/tag/",
+            "/releases/tag/",
+            "/tree/",
+            "/blob/",
+        ];
+
+        let page = self.url.split(['?', '#']).next().unwrap_or_default();
+        let mut views = VIEWS
+            .iter()
+            .flat_map(|view| page.match_indices(view))
+            .collect::<Vec<_>>();
+        // The scheme, the host, the owner and the repository come first.
+        views.retain(|(at, _)| page[..*at].matches('/').count() >= 4 && !page.ends_with(".git"));
+        let Some(&(at, view)) = views.iter().min() else {
+            return;
+        };
+
+        // Only the owner can say that a branch has a slash in its name.
+        let rest = percent_encoding::percent_decode_str(page[at + view.len()..].trim_end_matches('/'));
+        let rest = rest.decode_utf8_lossy();
+        let named = rest
+            .strip_prefix(&self.branch)
+            .filter(|path| !self.branch.is_empty() && (path.is_empty() || path.starts_with('/')));
+        let (branch, path) = match named {
+            Some(path) => (self.branch.as_str(), path.trim_start_matches('/')),
+            None => rest.split_once('/').unwrap_or((&rest, "")),
+        };
+
+        let (url, branch, path) = (page[..at].to_owned(), branch.to_owned(), path.to_owned());
+        (self.url, self.branch) = (url, branch);
+        if !path.is_empty() {
+            self.path = path;
+        }
+    }
 }
 
 /// The owner's settings for an app from Git.
@@ -246,6 +291,31 @@ impl crate::App {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_browsers_url_names_the_branch_and_the_path() {
+        for (rest, given, expected) in [
+            ("home/tree/main/my%20shop/", "", ["home", "main", "my shop"]),
+            (
+                "home/-/blob/v1/shop/compose.yaml?ref_type=tags",
+                "",
+                ["home", "v1", "shop/compose.yaml"],
+            ),
+            ("home/src/branch/live/tree/x", "", ["home", "live", "tree/x"]),
+            ("home/tree/try/new/shop", "try/new", ["home", "try/new", "shop"]),
+            ("home/releases/tag/v2", "", ["home", "v2", ""]),
+            ("tree/home.git", "main", ["tree/home.git", "main", ""]),
+        ] {
+            let mut place = GitRepository {
+                url: format!("https://git.example.org/ann/{rest}"),
+                branch: given.to_owned(),
+                ..GitRepository::default()
+            };
+            place.split_browser_url();
+            let name = place.url.trim_start_matches("https://git.example.org/ann/");
+            assert_eq!([name, &place.branch, &place.path], expected);
+        }
+    }
 
     #[test]
     fn a_url_is_http_and_has_no_password() {

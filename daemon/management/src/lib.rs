@@ -36,7 +36,7 @@ mod usage;
 mod version_contents;
 
 pub use app::*;
-pub use app_sleep::AppSleep;
+pub use app_sleep::{AppSleep, LastUse};
 pub use backup_listing::BackupListing;
 pub use balance::{Balance, BalanceProposal, CrowdedBoard, ProposedMove};
 pub use deployment::*;

@@ -4,7 +4,7 @@
 //! be one gets a further variable, its marker. The markers in the loaded project tell which files were read, and in which format.
 
 use crate::dotenv::{self, Format};
-use crate::load::OVERRIDE_PREFIX;
+use crate::load::{DOT_ENV, OVERRIDE_PREFIX};
 use crate::problem::{Field, Problem};
 use crate::source::{Content, Source};
 use crate::text::indent;
@@ -63,14 +63,14 @@ pub(crate) fn take_markers(source: &Source, project: &mut Json) -> EnvFiles {
     all
 }
 
-/// The words of the values of a compose file's keys `env_file`.
-fn words_of_keys(text: &str) -> Vec<&str> {
+/// The words of the values of a compose file's keys of one name, which is given with its colon.
+fn words_of_keys<'a>(text: &'a str, key: &str) -> Vec<&'a str> {
     let (mut words, mut margin) = (Vec::new(), None);
     for (_, line) in lines::numbered(text) {
         let line = line.split(" #").next().unwrap_or(line);
         let depth = indent(line) + usize::from(line.trim_start().starts_with("- "));
         margin = margin.filter(|margin: &usize| depth > *margin);
-        let value = match line.split_once("env_file:") {
+        let value = match line.split_once(key) {
             Some((before, value)) => {
                 margin = Some(before.len());
                 let end = if value.trim_start().starts_with('[') {
@@ -91,15 +91,45 @@ fn words_of_keys(text: &str) -> Vec<&str> {
     words
 }
 
-/// The files that compose files name under `env_file`. Those of an `include` or of an inactive profile leave no marker.
-fn named(source: &Source) -> EnvFiles {
+/// The texts that may be compose files, each with its folder.
+fn compose_files(source: &Source) -> impl Iterator<Item = (&str, &str)> {
     let others = source.files.iter().filter_map(|(path, file)| {
         let text = file.text().filter(|text| may_be_compose_file(path, text))?;
         Some((path.rsplit_once('/').map_or(".", |(folder, _)| folder), text))
     });
-    let mut all = EnvFiles::new();
-    for (folder, text) in others.chain([(".", source.file.as_str())]) {
-        let words = words_of_keys(text);
+    others.chain([(".", source.file.as_str())])
+}
+
+/// The `.env` of each included file. Compose reads it if it is there, and says nothing otherwise.
+fn of_includes(source: &Source) -> BTreeSet<String> {
+    let mut folders = Vec::new();
+    for (folder, text) in compose_files(source) {
+        let resolve = |word: &str| paths::relative(&format!("{folder}/{word}")).filter(|_| !word.is_empty());
+        let included = words_of_keys(text, "include:").into_iter().filter_map(resolve);
+        let included =
+            included.filter(|path| source.files.contains_key(path) && may_be_compose_file(path, ""));
+        folders.extend(included.filter_map(|path| Some(path.rsplit_once('/')?.0.to_owned())));
+        folders.extend(
+            words_of_keys(text, "project_directory:")
+                .into_iter()
+                .filter_map(resolve),
+        );
+    }
+
+    let files = folders
+        .iter()
+        .filter_map(|folder| paths::relative(&format!("{folder}/{DOT_ENV}")));
+    files.filter(|path| path != DOT_ENV).collect()
+}
+
+/// The files that compose files name under `env_file`, or include. Those of an `include` or of an inactive profile leave no marker.
+fn named(source: &Source) -> EnvFiles {
+    let present = of_includes(source)
+        .into_iter()
+        .filter(|path| source.files.contains_key(path));
+    let mut all: EnvFiles = present.map(|path| (path, [Format::Compose].into())).collect();
+    for (folder, text) in compose_files(source) {
+        let words = words_of_keys(text, "env_file:");
         let raw = words.contains(&"raw").then_some(Format::Raw);
         let found = words
             .iter()
@@ -113,7 +143,7 @@ fn named(source: &Source) -> EnvFiles {
     all
 }
 
-/// The files with `required: false`, which the loader skips without a word.
+/// The files that the loader skips without a word: those with `required: false`, and the `.env` of included files.
 pub(crate) fn optional(source: &Source) -> Vec<String> {
     let overrides = source
         .files
@@ -137,7 +167,10 @@ pub(crate) fn optional(source: &Source) -> Vec<String> {
             let written = rest.split([',', '}', '#']).next()?;
             paths::relative(written.trim().trim_matches(['"', '\'']))
         });
-    found.filter(|path| paths::is_of_file(path)).collect()
+    found
+        .chain(of_includes(source))
+        .filter(|path| paths::is_of_file(path))
+        .collect()
 }
 
 /// A mistake in an environment file, as a problem of the source.
@@ -163,6 +196,24 @@ pub(crate) fn first_mistake(source: &Source) -> Option<Problem> {
 mod tests {
     use super::*;
     use crate::File;
+
+    #[test]
+    fn an_included_file_has_its_own_dot_env() {
+        for include in [
+            "include: [db/compose.yaml]",
+            "include:\n- db/compose.yaml",
+            "include:\n  - path: ./db/compose.yaml",
+        ] {
+            let mut source = Source {
+                file: format!("{include}\nservices:\n  web: {{extends: {{file: base/web.yaml}}}}\n"),
+                ..Source::default()
+            };
+            for path in ["db/compose.yaml", "base/web.yaml"] {
+                source.files.insert(path.to_owned(), File::new("services: {}"));
+            }
+            assert_eq!(optional(&source), ["db/.env"], "{include}");
+        }
+    }
 
     #[test]
     fn only_files_under_the_key_are_named() {

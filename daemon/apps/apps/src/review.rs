@@ -9,8 +9,8 @@ use management::{Consequence, ConsequenceKind, DeployedService, DeploymentReview
 use model::errdefs::Error;
 use model::{Notice, Service, ServiceSpec, notice};
 
-/// Adds the leader's review to a check. `before`: the places of the app's data.
-pub(crate) async fn add(api: &ApiClient, check: &mut Check, before: &Places) -> Result<(), Error> {
+/// Adds the leader's review to a check. `before`: the places of the app's data. False if the forecast says that the app does not fit.
+pub(crate) async fn add(api: &ApiClient, check: &mut Check, before: &Places) -> Result<bool, Error> {
     // A stopped app is reviewed, and gets its forecast, as it will run.
     let mut proposed = management::Deployment {
         stops_app: false,
@@ -40,10 +40,14 @@ pub(crate) async fn add(api: &ApiClient, check: &mut Check, before: &Places) -> 
     check
         .problems
         .extend(forecast.filter(|one| check.import.is_none() || one.severity != Severity::Note));
-    let boards = review.fit.into_iter().flat_map(|fit| fit.boards);
-    check.forecast_board = boards.max_by_key(|one| one.memory).map(|one| one.board);
+    let boards = review.fit.map(|fit| fit.boards).unwrap_or_default();
+    let fits = boards.iter().all(|board| board.fits);
+    check.forecast_board = boards
+        .into_iter()
+        .max_by_key(|one| one.memory)
+        .map(|one| one.board);
     check.consequences = review.consequences;
-    Ok(())
+    Ok(fits)
 }
 
 fn problems(check: &Check, review: &DeploymentReview, before: &Places) -> Vec<Problem> {

@@ -62,6 +62,9 @@ pub struct File {
     pub content: Content,
     /// True if containers may execute it.
     pub executable: bool,
+    /// The only user and group that may read it, if it has come from a server where it was private. It is then mounted as a secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub private_to: Option<(u32, u32)>,
 }
 
 /// The bytes of a file.
@@ -110,6 +113,7 @@ impl File {
         Self {
             executable: bytes.starts_with(b"#!"),
             content: Content::Plain(bytes),
+            private_to: None,
         }
     }
 

@@ -357,6 +357,7 @@ mod tests {
         let secret_file = crate::File {
             content: crate::Content::Kept("a.key".to_owned()),
             executable: false,
+            private_to: None,
         };
         let source = Source {
             variables: [

@@ -240,7 +240,7 @@ routes! {
     /// Unpacks the body into a folder: a tar archive, which may be compressed by gzip or zstd. Without `owners`, entries get the owner of their folder. Devices and pipes are left out.
     Admin PUT "/bramble/nodes/{id}/files/{volume}/archive" unpack_files(id, volume; path: &str, owners: bool, replace: bool) -> Unpacked;
     /// Unpacks the volume's tar or zip archive `from` into a folder. Each line of the response has the progress, and the last has the result or `error`.
-    Admin POST "/bramble/nodes/{id}/files/{volume}/archive" unpack_stored(id, volume; from: &str, path: &str, owners: bool, replace: bool) -> Unpacked;
+    Admin POST "/bramble/nodes/{id}/files/{volume}/archive" unpack_stored(id, volume; from: &str, path: &str, owners: bool, replace: bool, codepage: Option<&str>) -> Unpacked;
     /// A listing of a readable partition. The disk is never written to.
     Admin GET "/bramble/nodes/{id}/partitions/{partition}" list_partition(id, partition; path: &str, after: Option<&str>) -> FileListing;
 

@@ -54,6 +54,7 @@ admin GET /bramble/board/container-status | Between nodes: a container's state, 
 admin GET /bramble/board/history | Between nodes: the board's own entries.
 admin POST /bramble/board/rejoin | Between nodes: has the board join a restored cluster.
 admin POST /bramble/board/steps | Between nodes: performs a step of an operation.
+admin POST /bramble/board/share-trial | Between nodes: mounts a share for a moment.
 admin GET /bramble/board/store-copies/{revision} | Between nodes: a manager's copy of an app store.
 admin GET /bramble/board/usage-history | Between nodes: the usage figures that the board has recorded.
 admin GET /bramble/containers | Between nodes: the standalone containers.

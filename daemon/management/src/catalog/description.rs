@@ -32,8 +32,8 @@ pub struct AppDescription {
 impl AppDescription {
     /// The entry of the app with this name and compose file.
     pub fn entry(self, name: &str, file: &str) -> CatalogEntry {
-        let reserved = file.split("memory: ").skip(1);
-        let reserved = reserved.filter_map(|rest| rest.split_once('M')?.0.parse::<u32>().ok());
+        let sizes = file.split("memory: ").skip(1);
+        let sizes = sizes.filter_map(|rest| rest.split_once('M')?.0.parse::<u32>().ok());
         CatalogEntry {
             questions: self.questions(name, file),
             listing: Listing {
@@ -42,7 +42,7 @@ impl AppDescription {
                 summary: self.summary,
                 category: self.category,
                 words: self.words,
-                memory_mb: reserved.fold(0, u32::saturating_add),
+                memory_mb: sizes.fold(0, u32::saturating_add),
                 architectures: self.architectures,
                 obstacle: self
                     .min_release

@@ -124,6 +124,22 @@ pub struct Question {
     pub hex_digits: Option<u8>,
 }
 
+/// The text in a value that its author has left to the reader, such as `[YOUR_IP]` or `<your-domain>`.
+pub fn placeholder_in(value: &str) -> Option<&str> {
+    value.match_indices(['[', '<']).find_map(|(at, open)| {
+        let close = if open == "[" { ']' } else { '>' };
+        let (inner, _) = value[at + 1..].split_once(close)?;
+
+        let is_words = inner
+            .chars()
+            .all(|letter| letter.is_ascii_alphabetic() || "_- ".contains(letter));
+        let is_shouted =
+            inner.len() > 1 && inner == inner.to_ascii_uppercase() && inner.starts_with(char::is_alphabetic);
+        (is_words && (is_shouted || inner.to_ascii_lowercase().starts_with("your")))
+            .then(|| &value[at..at + inner.len() + 2])
+    })
+}
+
 impl Question {
     /// A question, which is optional if it has no default and its kind needs no answer.
     pub fn new(name: &str, kind: AnswerKind, label: &str, default: Option<&str>) -> Self {

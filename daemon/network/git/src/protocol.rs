@@ -2,6 +2,7 @@
 
 use crate::pack::MAX_OBJECT;
 use crate::{DAMAGED, Error, Result, printable};
+use std::collections::BTreeMap;
 
 const NOT_GIT: &str = "this is not a Git repository: use the URL that git clone takes";
 /// Without `ofs-delta`, a delta names its base by ID. Some servers refuse a client without `multi_ack_detailed`.
@@ -34,13 +35,18 @@ fn line(text: &str) -> String {
 }
 
 impl Head {
-    /// Finds a branch in a server's list of references. An empty name stands for the default branch.
+    /// Finds a branch or a tag in a server's list of references. An empty name stands for the default branch.
     pub(crate) fn find(mut list: &[u8], branch: &str) -> Result<Self, Error> {
+        // In the order of their precedence. An annotated tag is listed again with its commit.
         let wanted = match branch {
-            "" => "HEAD".to_owned(),
-            _ => format!("refs/heads/{branch}"),
+            "" => vec!["HEAD".to_owned()],
+            _ => vec![
+                format!("refs/heads/{branch}"),
+                format!("refs/tags/{branch}^{{}}"),
+                format!("refs/tags/{branch}"),
+            ],
         };
-        let mut capabilities = Vec::new();
+        let (mut capabilities, mut found) = (Vec::new(), BTreeMap::new());
         while !list.is_empty() {
             let text = String::from_utf8_lossy(take_line(&mut list).ok_or(NOT_GIT)?);
             let (reference, offered) = text.split_once('\0').unwrap_or((&text, ""));
@@ -50,14 +56,19 @@ impl Head {
             }
             match reference.trim_end().split_once(' ') {
                 Some(("ERR", message)) => return Err(refusal(message.as_bytes()).into()),
-                Some((id, name)) if name == wanted => {
+                Some((id, name)) if wanted.iter().any(|one| one == name) => {
+                    let rank = wanted.iter().position(|one| one == name);
                     let is_id =
                         matches!(id.len(), 40 | 64) && id.bytes().all(|digit| digit.is_ascii_hexdigit());
                     let commit = is_id.then(|| id.to_ascii_lowercase()).ok_or(NOT_GIT)?;
-                    return Ok(Self { commit, capabilities });
+                    found.insert(rank, commit);
                 }
                 _ => {}
             }
+        }
+
+        if let Some((_, commit)) = found.pop_first() {
+            return Ok(Self { commit, capabilities });
         }
         Err(match branch {
             "" => Error::NoDefaultBranch,
@@ -95,4 +106,23 @@ pub(crate) fn pack_in(mut answer: &[u8]) -> Result<Vec<u8>> {
     }
     pack.extend_from_slice(answer);
     Ok(pack)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_branch_wins_over_a_tag_and_an_annotated_tag_means_its_commit() {
+        let names = ["heads/both", "tags/both", "tags/light", "tags/v1", "tags/v1^{}"];
+        let lines = names
+            .iter()
+            .enumerate()
+            .map(|(at, name)| line(&format!("{} refs/{name}", at.to_string().repeat(40))));
+        let list: String = lines.collect();
+
+        let found =
+            ["both", "light", "v1"].map(|name| Head::find(list.as_bytes(), name).unwrap().commit.remove(0));
+        assert_eq!(found, ['0', '2', '4']);
+    }
 }

@@ -6,6 +6,7 @@ use crate::{COMPOSE_FILES, Content, Field, File, Loader, OVERRIDE_PREFIX, Severi
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use management::{GitCommit, GitRepository};
 use model::errdefs::{Error, Reason};
+use std::collections::BTreeSet;
 
 /// A file may name further files, but not without end.
 const MAX_ROUNDS: usize = 20;
@@ -108,6 +109,7 @@ impl<'a> Checkout<'a> {
         Ok(Some(File {
             content: Content::Plain(BASE64_STANDARD.decode(data.reveal()).map_err(Error::internal)?),
             executable: found.is_executable,
+            private_to: None,
         }))
     }
 
@@ -135,7 +137,14 @@ impl<'a> Checkout<'a> {
     }
 
     /// The compose file with the files that it names. Their paths may depend on the answers and profiles of the `installed` source.
-    pub async fn source(&self, loader: &Loader, app: &str, installed: &Source) -> Result<Source, Error> {
+    /// Also returns the paths that the commit lacks.
+    pub async fn source(
+        &self,
+        loader: &Loader,
+        app: &str,
+        installed: &Source,
+    ) -> Result<(Source, BTreeSet<String>), Error> {
+        let mut lacking = BTreeSet::new();
         let (mut source, mut answers) = (self.start.clone(), installed.variables.clone());
         answers.retain(|name, _| {
             installed
@@ -164,6 +173,7 @@ impl<'a> Checkout<'a> {
                 .iter()
                 .filter(|file| file.missing)
                 .map(|file| &file.path);
+            lacking.extend(missing.clone().cloned());
             for path in missing.chain(check.folders.iter().map(|folder| &folder.path)) {
                 self.add(&mut source, path)?;
             }
@@ -171,7 +181,9 @@ impl<'a> Checkout<'a> {
                 break;
             }
         }
-        Ok(source)
+
+        lacking.retain(|path| !source.files.contains_key(path));
+        Ok((source, lacking))
     }
 }
 

@@ -5,12 +5,13 @@ mod verdict;
 
 pub use verdict::{Verdict, judge};
 
-use crate::upstream::{self, Edits};
+use crate::upstream::{self, Edits, Original};
 use crate::{Loader, Source, Version};
 use checkout::Checkout;
 use client::ApiClient;
 use management::{GitCommit, GitSettings};
 use model::errdefs::Error;
+use std::collections::BTreeSet;
 
 /// A branch's newest commit as an app.
 pub struct Fetched {
@@ -51,7 +52,7 @@ pub async fn head(
         .map(|version| version.source)
         .unwrap_or_default();
     let checkout = Checkout::new(&commit, &settings.repository)?;
-    Box::pin(checkout.source(loader, app, &installed)).await
+    Ok(Box::pin(checkout.source(loader, app, &installed)).await?.0)
 }
 
 /// The source that a deployment of the newest commit has. An empty `name` stands for that of the file or its folder.
@@ -67,7 +68,7 @@ pub async fn fetch(
     Box::pin(fetch_with(api, loader, name, settings, Source::default())).await
 }
 
-/// [`fetch`] with the variables and profiles of `answers`.
+/// [`fetch`] with the variables, profiles and files of `answers`.
 ///
 /// # Errors
 /// Those of [`fetch`].
@@ -113,13 +114,35 @@ async fn merged(
         .unwrap_or_default();
     // The edits of a catalog's file say nothing about this file.
     own.base.take_if(|base| base.repository.is_none());
+    let is_first_commit = own.base.is_none();
     if let Some(base) = &mut own.base {
         base.variables
             .retain(|name| !answers.variables.contains_key(name));
     }
     own.variables.extend(answers.variables);
     own.profiles.extend(answers.profiles);
-    let newer = Box::pin(checkout.source(loader, app, &own)).await?;
+    let mut added: BTreeSet<String> = answers.files.keys().cloned().collect();
+    own.files.extend(answers.files);
+
+    // Files that are rightly not in Git count as the owner's edits, and so outlast later commits.
+    let (newer, missing) = Box::pin(checkout.source(loader, app, &own)).await?;
+    if let Some(path) = added.iter().find(|path| !missing.contains(*path)) {
+        return Err(Error::Invalid(format!(
+            "the compose file does not name {path}, or the repository has that file"
+        )));
+    }
+    added.extend(
+        missing
+            .into_iter()
+            .filter(|path| is_first_commit && own.files.contains_key(path)),
+    );
+    for path in added {
+        own.base
+            .get_or_insert_default()
+            .files
+            .insert(path, Original::Absent);
+    }
+
     let result = tokio::task::spawn_blocking(move || upstream::merge(&own, newer, Edits::Merge)).await;
     let result = result.map_err(Error::internal)?.map_err(|conflicts| {
         let places: Vec<String> = conflicts.iter().map(upstream::Conflict::place).collect();

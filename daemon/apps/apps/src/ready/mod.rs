@@ -1,8 +1,10 @@
 //! Ready apps: the compose files of Bramble's catalog and of stores, and the questions to ask before their installation.
 
 mod catalog;
+mod environment;
 mod stores;
 
+pub use environment::set_in_environment;
 pub use management::catalog::{AnswerKind as Kind, Question as Field};
 pub use stores::{browse, lookup, lookup_for_upgrade};
 
@@ -12,7 +14,7 @@ use crate::source::{Source, Value};
 use crate::upstream::{Base, revision_of};
 use catalog::{CATALOG, Entry};
 use client::ApiClient;
-use management::catalog::{CatalogEntry, Listing};
+use management::catalog::{CatalogEntry, Listing, placeholder_in};
 use management::rollout::is_newer;
 use model::Hidden;
 use model::errdefs::Error;
@@ -44,7 +46,7 @@ pub struct Ready {
     pub category: String,
     /// More words to find it by.
     pub words: String,
-    /// The memory that its services reserve.
+    /// The memory that its services are expected to need.
     pub memory_mb: u32,
     /// The address of its makers' documentation.
     pub docs: String,
@@ -314,7 +316,10 @@ impl Ready {
                     continue;
                 }
                 None if field.kind == Kind::Password => {
-                    let password = generate(ALPHABET, 16);
+                    let password = match field.hex_digits {
+                        Some(_) => generate_secret(field),
+                        None => generate(ALPHABET, 16),
+                    };
                     filled.passwords.push((field.label.clone(), password.clone()));
                     value_of(field, &password)
                 }
@@ -322,6 +327,14 @@ impl Ready {
                 None => value_of(field, field.default.as_deref().unwrap_or_default()),
             };
             if let Value::Plain(text) = &value {
+                if let Some(placeholder) =
+                    placeholder_in(text).filter(|_| field.default.as_ref() == Some(text))
+                {
+                    filled.steps.push(format!(
+                        "{0} still has the placeholder {placeholder}. To set it: bramble app install {1} --env {0}=VALUE",
+                        field.name, self.id
+                    ));
+                }
                 filled
                     .steps
                     .iter_mut()

@@ -170,17 +170,24 @@ impl Translator<'_> {
         }
         self.wanted.mounted.insert(path.to_owned());
         let file = self.source.files.get(path);
-        let mode = if file.is_some_and(|file| file.executable) {
+        let mut mode = if file.is_some_and(|file| file.executable) {
             EXECUTABLE
         } else {
             READABLE
         };
-        if file
+
+        let owner = file.and_then(|file| file.private_to);
+        if let Some((user, group)) = owner.filter(|_| settings["uid"].is_null()) {
+            (settings["uid"], settings["gid"]) = (user.to_string().into(), group.to_string().into());
+            mode &= 0o700;
+        }
+        let has_key = file
             .and_then(|file| file.text())
-            .is_some_and(|text| text.contains("PRIVATE KEY-----"))
-        {
+            .is_some_and(|text| text.contains("PRIVATE KEY-----"));
+        if has_key || owner.is_some() {
             self.wanted.secret_files.insert(path.to_owned());
         }
+
         match file.map(|file| &file.content) {
             Some(Content::Plain(bytes)) => {
                 let name = self.config(path, bytes, false);

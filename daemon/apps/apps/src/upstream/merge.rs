@@ -151,6 +151,7 @@ impl Merger {
         let file = File {
             content: Content::Plain(merged.into_bytes()),
             executable: mine.into_iter().chain(theirs).any(|file| file.executable),
+            private_to: mine.and_then(|file| file.private_to),
         };
         ((!is_removed).then_some(file), next)
     }

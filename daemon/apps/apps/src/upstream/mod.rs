@@ -8,7 +8,7 @@ mod tags;
 mod tests;
 
 pub use base::{Base, revision_of};
-pub(crate) use base::{record_edits, recover};
+pub(crate) use base::{Original, record_edits, recover};
 pub use merge::{Conflict, Edits, Merged, merge};
 pub use newest::{Newest, newer_revision, newest};
 pub(crate) use tags::downgrade;

@@ -171,6 +171,7 @@ impl App {
     fn into_entry(mut self) -> Result<CatalogEntry, String> {
         for service in &mut self.services {
             service.label("bramble.update", "notify");
+            service.turn_reservation_into_estimate();
         }
         let mut entry = AppDescription::default().entry(&self.name, &yaml::print(&self.to_json())?);
         entry

@@ -3,20 +3,12 @@
 use super::service::Service;
 use super::yaml::text;
 use super::{App, variables};
-use management::catalog::{AnswerKind, Question};
+use management::catalog::{AnswerKind, Question, placeholder_in};
 use serde_json::Value as Json;
 
 const PAGE_LABEL: &str = "bramble.page";
-/// What files write for the address that their author can't know.
-const OWN_HOSTS: [&str; 7] = [
-    "localhost",
-    "127.0.0.1",
-    "0.0.0.0",
-    "casaos.local",
-    "<IP>",
-    "[YOUR_IP]",
-    "[YOUR_CASAOS_IP]",
-];
+/// What files write for the address that their author can't know, besides placeholders.
+const OWN_HOSTS: [&str; 4] = ["localhost", "127.0.0.1", "0.0.0.0", "casaos.local"];
 /// The UDP ports at which Squeezebox players and UniFi devices find their server. The devices then call the page's port by IP address, which
 /// no route matches.
 const DISCOVERY_PORTS: [&str; 2] = ["3483", "10001"];
@@ -117,6 +109,6 @@ fn own_address(value: &str, ports: [&str; 2]) -> Option<String> {
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     let (host, port) = authority.split_once(':')?;
     let is_listener = host == "0.0.0.0" && port == ports[1];
-    (OWN_HOSTS.contains(&host) && ports.contains(&port) && !is_listener)
-        .then(|| format!("http://${{ADDRESS}}{path}"))
+    let is_own = OWN_HOSTS.contains(&host) || placeholder_in(host) == Some(host);
+    (is_own && ports.contains(&port) && !is_listener).then(|| format!("http://${{ADDRESS}}{path}"))
 }

@@ -23,6 +23,23 @@ const OWN_TOKENS: [&str; 4] = ["ADMIN", "GATEWAY", "JWT", "SECRET"];
 const OF_DATABASES: [&str; 3] = ["POSTGRES_PASSWORD", "MARIADB_PASSWORD", "MYSQL_PASSWORD"];
 /// Endings of variables whose values are names, even if they equal a password.
 const OF_NAMES: [&str; 6] = ["DATABASE", "DB", "HOST", "ID", "NAME", "USER"];
+/// Words of variables that are about a password or key, and are none.
+const OF_SETTINGS: [&str; 12] = [
+    "ALGORITHM",
+    "DIR",
+    "ENABLED",
+    "FILE",
+    "HEADER",
+    "ID",
+    "LENGTH",
+    "METHOD",
+    "NAME",
+    "PATH",
+    "PUBLIC",
+    "TYPE",
+];
+/// The length of a generated password, and of a generated key without a shape.
+const USUAL_LENGTHS: (usize, usize) = (16, 48);
 /// The keys of a service, besides its environment, in which a variable stays secret.
 const COMMANDS: [&str; 3] = ["command", "entrypoint", "healthcheck"];
 /// The characters between an option and its value.
@@ -55,10 +72,58 @@ pub(super) fn replace(app: &mut App, tips: &str) -> Result<(), String> {
             .map(|one| one.name.as_str());
         replace_one(app, first, &Vec::from_iter(names), tips);
     }
+    name_hidden_and_public(app);
+
     match all.iter().all(|one| seen.contains(&one.value)) {
         true => Ok(()),
         false => Err(format!("its file has more than {MAX_PASSWORDS} passwords")),
     }
+}
+
+/// Tells the owner of the generated values that are not shown, and of the fixed values that may be passwords.
+///
+/// The latter are not replaced: an installed app would get a new key with its next file, and could no longer read its data.
+fn name_hidden_and_public(app: &mut App) {
+    let hidden = app
+        .questions
+        .iter()
+        .filter(|question| question.kind == AnswerKind::Generated);
+    let is_read = |(_, _, value): &(&Service, &str, &str)| {
+        hidden
+            .clone()
+            .any(|question| value.contains(&format!("${{{}}}", question.name)))
+    };
+    let generated: BTreeSet<&str> = app
+        .environment()
+        .filter(is_read)
+        .map(|(_, name, _)| name)
+        .collect();
+
+    let is_public = |(_, name, value): &(&Service, &str, &str)| {
+        let is_setting =
+            name.split('_').any(|word| OF_SETTINGS.contains(&word)) || value.parse::<u32>().is_ok();
+        let has_word = name
+            .split('_')
+            .any(|word| ["PASSWORD", "SECRET", "KEY"].contains(&word));
+        let is_login = name.ends_with("_AUTH") && value.contains(':');
+        (has_word || is_login) && !is_secret_name(name) && !is_setting && is_fixed(value)
+    };
+    let public: BTreeSet<&str> = app
+        .environment()
+        .filter(is_public)
+        .map(|(_, name, _)| name)
+        .collect();
+
+    let (name, mut steps) = (&app.name, Vec::new());
+    if !generated.is_empty() {
+        let names = Vec::from_iter(generated).join(", ");
+        steps.push(format!("Generated for this installation: {names}. If you need a value, run env with bramble app exec {name}."));
+    }
+    if !public.is_empty() {
+        let names = Vec::from_iter(public).join(", ");
+        steps.push(format!("These keep the store's values, which are public: {names}. Set your own with --env, or in the app's file."));
+    }
+    app.steps.append(&mut steps);
 }
 
 /// A program can't sign sessions with an empty key.
@@ -164,7 +229,9 @@ fn replace_one(app: &mut App, first: &Definition, names: &[&str], tips: &str) {
     });
     // A client without the variable has the password built in.
     let has_silent_client = !is_shared && OF_DATABASES.contains(&first.name.as_str());
-    if services.len() > 1 && (search.is_unclear && !is_name || has_silent_client) {
+    // An access key is the name of a user, which the server may know by another variable.
+    let is_user = is_name && first.name.ends_with("ACCESS_KEY") && !first.name.contains("SECRET");
+    if services.len() > 1 && (search.is_unclear && !is_name || has_silent_client || is_user) {
         return app.steps.push(format!(
             "{} keeps the store's value, which is public: the file doesn't show all places that need it.",
             first.name
@@ -192,8 +259,18 @@ fn replace_one(app: &mut App, first: &Definition, names: &[&str], tips: &str) {
             first.value
         ));
     }
+
+    // A program may require the length of the store's value.
+    let usual = if is_shown {
+        USUAL_LENGTHS.0
+    } else {
+        USUAL_LENGTHS.1
+    };
+    let longer = u8::try_from(first.value.len())
+        .ok()
+        .filter(|length| usize::from(*length) > usual.max(31));
     app.questions.push(Question {
-        hex_digits: shape.map(|(_, digits)| digits),
+        hex_digits: shape.map(|(_, digits)| digits).or(longer),
         ..Question::new(&variable, kind, &label, None)
     });
 }

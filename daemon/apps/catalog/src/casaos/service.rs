@@ -116,6 +116,22 @@ impl Service {
             .or_insert_with(|| value.to_owned());
     }
 
+    /// CasaOS shows a reservation as the app's size, and no scheduler enforces it there.
+    pub fn turn_reservation_into_estimate(&mut self) {
+        let Some(size) = super::reserved_mb(self).filter(|size| *size > 0) else {
+            return;
+        };
+        let deploy = &mut self.rest["deploy"];
+        if !deploy["labels"].is_null() && !deploy["labels"].is_object() {
+            return;
+        }
+
+        deploy["labels"]["com.bramble.memory"] = format!("{size}M").into();
+        if let Some(reservations) = deploy["resources"]["reservations"].as_object_mut() {
+            reservations.remove("memory");
+        }
+    }
+
     pub fn into_json(mut self) -> Json {
         self.rest["environment"] = Json::from_iter(self.environment);
         self.rest["labels"] = Json::from_iter(self.labels);

@@ -142,7 +142,8 @@ fn logins_are_shown_keys_keep_their_length_and_accounts_are_asked_for() {
         ["TOKEN", "WHOM", "RELAY"].map(|name| (name, AnswerKind::Setting))
     );
     assert!(entry.steps[0].contains("does not work here"));
-    assert_eq!(entry.steps[1], "From the store: User: me, Password: casaos");
+    assert!(entry.steps[1].starts_with("Generated for this installation: APP_KEY."));
+    assert_eq!(entry.steps[2], "From the store: User: me, Password: casaos");
 }
 
 #[test]
@@ -242,4 +243,36 @@ x-casaos: { port_map: '81', index: /in, description: { en_us: '**A** [b](c) <i>'
         }
     }
     assert!(converted > file.len(), "only {converted} files were converted");
+}
+
+#[test]
+fn placeholders_and_unusual_passwords_are_named_and_no_key_gets_shorter() {
+    let services = "
+  web:
+    image: a
+    ports: ['8080:80']
+    environment:
+      APP_URL: 'http://[CASAOS_IP]:8080'
+      HOSTS: '<your-domain>,other'
+      LEVELS: '[\"a\"] [::1]'
+      SECRET_PASSWORD: 11111111-2222-3333-4444-555555555555
+      SHELF_ACCESS_KEY: shelf
+      SHELF_PASSWORD_ADMIN: everybody
+      PASSWORD_MIN_LENGTH: eight";
+    let (entry, services) = app(services, "port_map: 8080");
+    let question = |name: &str| entry.questions.iter().find(|one| one.name == name);
+
+    assert_eq!(services["web"]["environment"]["APP_URL"], "http://${ADDRESS}");
+    assert_eq!(
+        question("HOSTS").unwrap().default.as_deref(),
+        Some("<your-domain>,other")
+    );
+    assert!(question("LEVELS").is_none());
+    assert_eq!(question("SECRET_PASSWORD").unwrap().hex_digits, Some(36));
+
+    let steps = entry.steps.join(" ");
+    assert!(
+        steps.contains("installation: SHELF_ACCESS_KEY.") && steps.contains("public: SHELF_PASSWORD_ADMIN."),
+        "{steps}"
+    );
 }

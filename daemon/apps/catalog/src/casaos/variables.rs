@@ -1,6 +1,7 @@
 //! The variables that CasaOS sets, and those that it leaves to the owner.
 
 use super::{App, yaml};
+use management::catalog::{AnswerKind, Question, placeholder_in};
 
 /// The questions that Bramble's own apps have too.
 pub(super) const USUAL: [&str; 4] = ["ADDRESS", "PORT", "TZ", "BOARD"];
@@ -76,7 +77,7 @@ pub(super) fn resolve(text: &str, app: &str) -> String {
     })
 }
 
-/// Asks for the time zone, for variables without a value, and for the blanks in the services' environments.
+/// Asks for the time zone, for variables without a value, and for the blanks and placeholders in the services' environments.
 pub(super) fn ask(app: &mut App) {
     let mut unset = Vec::new();
     yaml::edit_strings(&mut app.to_json(), &mut |text| {
@@ -104,6 +105,19 @@ pub(super) fn ask(app: &mut App) {
         } else if is_blank(value) && is_free && app.questions.len() < MAX_QUESTIONS {
             *value = format!("${{{variable}}}");
             app.ask_setting(&variable);
+        } else if let Some(placeholder) = placeholder_in(value).filter(|_| !value.contains('$')) {
+            let question = Question::new(
+                &variable,
+                AnswerKind::Setting,
+                &format!("{name} (replace {placeholder})"),
+                Some(value),
+            );
+            if !app.asks(&variable) && app.questions.len() < MAX_QUESTIONS {
+                app.questions.push(question.clone());
+            }
+            if app.questions.contains(&question) {
+                *value = format!("${{{variable}}}");
+            }
         }
     }
     app.services = services;

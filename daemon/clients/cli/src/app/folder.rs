@@ -71,6 +71,7 @@ pub(super) fn read_file(path: &Path) -> anyhow::Result<File> {
     let content = Content::Plain(read(path)?);
     Ok(File {
         content,
+        private_to: None,
         executable: path
             .metadata()
             .is_ok_and(|about| about.permissions().mode() & 0o100 != 0),

@@ -15,6 +15,7 @@ const EXAMPLES: &str = "\
 Examples:
   bramble app follow https://git.example.org/ann/shop.git    deploy its compose.yaml, and tell of new commits
   bramble app follow https://git.example.org/ann/home.git --path blog --branch live --token-file token.txt
+  bramble app follow https://git.example.org/ann/home/tree/main/shop --add-file secrets.env
   bramble app follow --name shop --auto    apply new commits, with a backup and a way back
   bramble app upgrade shop                 show the newest commit's difference, and apply it now
   bramble app unfollow shop                keep the app as it is, and forget the token";
@@ -43,7 +44,7 @@ pub struct Follow {
     /// The app's name [default: that of the file or its folder].
     #[arg(long, value_parser = super::name, value_name = "APP")]
     name: Option<String>,
-    /// The branch [default: the repository's].
+    /// The branch or tag [default: the repository's main branch].
     #[arg(long, requires = "url")]
     branch: Option<String>,
     /// The compose file in the repository, or its folder.
@@ -67,6 +68,9 @@ pub struct Follow {
     /// A variable. Without =VALUE, the value is that of the environment.
     #[arg(long = "env", short = 'e', value_name = "NAME=VALUE", value_parser = variable, requires = "url")]
     variables: Vec<(String, String)>,
+    /// A file that the compose file names, but that is not in Git: its path there, and on this computer.
+    #[arg(long = "add-file", value_name = "PATH[=FILE]", requires = "url")]
+    files: Vec<String>,
     /// Also run the services of this profile.
     #[arg(long = "profile", value_name = "NAME", requires = "url")]
     profiles: Vec<String>,
@@ -130,6 +134,7 @@ impl Follow {
                 value.clone_from(given);
             }
         }
+        place.split_browser_url();
         settings.token = self
             .token_file
             .as_deref()
@@ -168,7 +173,13 @@ impl Follow {
     }
 
     async fn deploy(&self, api: &ApiClient, name: &str, settings: &GitSettings) -> anyhow::Result<()> {
+        let read = |given: &String| {
+            let (path, local) = given.split_once('=').unwrap_or((given, given));
+            let file = super::folder::read_file(Path::new(local))?;
+            anyhow::Ok((path.trim_start_matches("./").to_owned(), file))
+        };
         let answers = Source {
+            files: self.files.iter().map(read).collect::<Result<_, _>>()?,
             variables: self
                 .variables
                 .iter()

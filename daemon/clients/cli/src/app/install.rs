@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 pub struct Install {
     /// The app, or STORE/APP; see bramble app catalog.
     app: String,
-    /// A setting. Without =VALUE, the value is that of the environment.
+    /// A setting, or a variable of a service. Without =VALUE, the value is that of the environment.
     #[arg(long = "env", short = 'e', value_name = "NAME=VALUE", value_parser = variable)]
     variables: Vec<(String, String)>,
     /// Take the catalog's newer file and keep your edits, as bramble app upgrade does.
@@ -93,7 +93,7 @@ impl Install {
             true => app.upgrade(&answers, previous),
             false => app.fill(&answers, previous),
         };
-        let filled = filled.map_err(|problems| {
+        let mut filled = filled.map_err(|problems| {
             anyhow!(
                 problems
                     .iter()
@@ -102,9 +102,10 @@ impl Install {
                     .join(" ")
             )
         })?;
-        for key in answers.keys() {
+        for (key, value) in &answers {
             ensure!(
-                app.fields.iter().any(|field| field.name == *key),
+                app.fields.iter().any(|field| field.name == *key)
+                    || ready::set_in_environment(&mut filled.source, key, value),
                 "{name} has no setting {key}: see bramble app catalog {name}"
             );
             ensure!(

@@ -286,6 +286,7 @@ mod tests {
         let secret = File {
             content: Content::Kept("s".to_owned()),
             executable: false,
+            private_to: None,
         };
         let mut source = Source {
             files: [

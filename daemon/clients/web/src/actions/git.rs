@@ -34,7 +34,7 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
 /// Shows the plan for the branch's newest commit. Once the user has agreed to that plan, applies it and follows the branch.
 async fn follow(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     let (engine, loader) = (&context.engine, &context.page.loader);
-    let settings = GitSettings {
+    let mut settings = GitSettings {
         repository: GitRepository {
             url: form.required("url")?.to_owned(),
             branch: form.text("branch").to_owned(),
@@ -45,6 +45,8 @@ async fn follow(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
         is_automatic: form.is_set("automatic"),
         ..GitSettings::default()
     };
+    settings.repository.split_browser_url();
+
     let mut answers = Source::default();
     compose::set_variables(&mut answers, form);
     let fetched = Box::pin(apps::git::fetch_with(
