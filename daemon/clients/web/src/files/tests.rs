@@ -65,6 +65,16 @@ async fn an_archive_is_whole_or_its_download_fails() {
         3
     );
     assert!(String::from_utf8_lossy(&bytes).contains("/day/b"));
+
+    // A reader without the directory, as Java's, must find the end of each file.
+    let archive = rawzip::ZipArchive::from_slice(&bytes[..]).unwrap();
+    for entry in archive
+        .entries()
+        .map(Result::unwrap)
+        .filter(|entry| !entry.is_dir())
+    {
+        assert_eq!(entry.compression_method(), rawzip::CompressionMethod::DEFLATE);
+    }
     assert!(download("all=on").await.is_err());
 }
 

@@ -1,17 +1,20 @@
 //! A selection as a zip archive, which phones and desktops open without another program. It is written while it is downloaded, and is not
-//! compressed: photos and videos are compressed already.
+//! compressed: photos and videos are compressed already. Its files are in Deflate's uncompressed blocks, which mark their own end: Java and
+//! Android refuse a plainly stored file whose size follows it.
 
 use super::selection::Selection;
 use axum::body::Body;
 use bytes::Bytes;
 use client::ApiClient;
+use flate2::Compression;
+use flate2::write::DeflateEncoder;
 use futures::StreamExt as _;
 use management::api;
 use model::errdefs::Error;
 use model::{FileKind, Timestamp, file_name_bytes, file_path};
 use parking_lot::Mutex;
 use rawzip::time::UtcDateTime;
-use rawzip::{DataDescriptorOutput, ZipArchiveWriter};
+use rawzip::{CompressionMethod, DataDescriptorOutput, ZipArchiveWriter};
 use std::io::{self, Write};
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
@@ -94,7 +97,10 @@ async fn write(engine: &ApiClient, selection: &Selection, outbox: &Outbox) -> Re
             let call = api::read_file(&place.node, &place.volume, &path, None, None);
             let mut pieces = engine.answer(call).await?.into_body().into_data_stream();
             let file = archive.new_file(name).unix_permissions(FILE_MODE);
-            let (mut file, _) = file.last_modified(time).start().map_err(Error::internal)?;
+            let file = file.compression_method(CompressionMethod::DEFLATE);
+            let (file, _) = file.last_modified(time).start().map_err(Error::internal)?;
+            let mut file = DeflateEncoder::new(file, Compression::none());
+
             // Unlike the library's own checksum, this one uses the processor's instructions.
             let (mut checksum, mut size) = (crc32fast::Hasher::new(), 0);
             while let Some(piece) = pieces.next().await {
@@ -109,7 +115,8 @@ async fn write(engine: &ApiClient, selection: &Selection, outbox: &Outbox) -> Re
             {
                 return Err(Error::Conflict(format!("{path} changed during its download")));
             }
-            file.finish(DataDescriptorOutput::new(checksum.finalize(), size))
+            file.finish()?
+                .finish(DataDescriptorOutput::new(checksum.finalize(), size))
                 .map_err(Error::internal)?;
         }
     }
