@@ -80,6 +80,7 @@ pub use operations::{
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;
 pub use power::Power;
+pub use relief::automatic::APP_REST;
 pub use relief::relief_proposal;
 pub use scheduler::{app_fit, move_obstacle};
 

@@ -62,6 +62,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     );
     all.extend(waits);
     all.extend(room::conditions(&cluster.balance()));
+    all.extend(room::failed_moves(cluster));
     all.extend(crate::board_settings::conditions(cluster));
     all.extend(apps::conditions(cluster));
     all.extend(git_links::conditions(cluster));

@@ -1,7 +1,9 @@
 //! Boards that lack memory, and boards that could take a share.
 
-use management::{BalanceProposal, CrowdedBoard};
+use crate::ClusterView;
+use management::{BalanceProposal, CrowdedBoard, OperationSpec};
 use model::{Condition, ConditionKind, RemedyAction, Severity, Subject, SubjectKind, first_names};
+use std::collections::BTreeMap;
 
 pub(super) fn conditions(proposal: &BalanceProposal) -> Vec<Condition> {
     let mut all: Vec<Condition> = proposal
@@ -20,6 +22,45 @@ pub(super) fn conditions(proposal: &BalanceProposal) -> Vec<Condition> {
         ));
     }
     all
+}
+
+/// The apps whose newest move was automatic, and has failed.
+pub(super) fn failed_moves(cluster: &ClusterView) -> Vec<Condition> {
+    let mut operations: Vec<_> = cluster.view.operations().collect();
+    operations.sort_by_key(|operation| operation.meta.updated_at);
+    let newest: BTreeMap<_, _> = operations
+        .into_iter()
+        .filter_map(|operation| match &operation.spec {
+            OperationSpec::MoveApp(spec) => Some((&spec.app, (operation, &spec.to))),
+            _ => None,
+        })
+        .collect();
+
+    let failed = newest.into_iter().filter_map(|(app, (operation, to))| {
+        let is_current = cluster.seconds_since(operation.meta.updated_at) < plan::APP_REST.as_secs()
+            && cluster.view.members_of(app).next().is_some();
+        let is_unasked = operation.is_automatic && !operation.cancel;
+        let error = operation
+            .status
+            .error
+            .as_ref()
+            .filter(|_| is_current && is_unasked)?;
+
+        let board = cluster.board_name(to);
+        let condition = Condition::new(
+            ConditionKind::MoveFailed,
+            format!("its move to {board} failed: {error}"),
+        );
+        let advice = format!(
+            "the cluster waits a week before the next attempt. To try now: bramble app move {app} {board}"
+        );
+        Some(
+            condition
+                .about(Subject::new(SubjectKind::App, app, ""))
+                .advise(advice),
+        )
+    });
+    failed.collect()
 }
 
 fn crowded(proposal: &BalanceProposal, board: &CrowdedBoard) -> Condition {

@@ -517,6 +517,31 @@ fn a_volume_that_is_being_moved_has_no_twins() {
 }
 
 #[test]
+fn a_failed_automatic_move_is_shown_until_another_move_or_the_next_attempt() {
+    let mut cluster = Cluster::new();
+    cluster.service(replicas(0), json!({}));
+    let ends = |cluster: &mut Cluster, second: i64, is_automatic: bool| {
+        let spec = management::OperationSpec::MoveApp(management::MoveApp::to_board("db", "n2".into()));
+        let mut operation =
+            management::Operation::new(format!("o{second}").into(), spec, String::new(), at(second));
+        operation.is_automatic = is_automatic;
+        operation.status.error = Some("no space left".to_owned());
+        cluster.change(|all| _ = all.create(operation));
+    };
+
+    ends(&mut cluster, 1, true);
+    assert_eq!(
+        cluster.one(MoveFailed, 2).message,
+        "its move to board-2 failed: no space left"
+    );
+    assert!(!cluster.kinds(8 * 24 * 3600).contains(&MoveFailed));
+
+    // The owner's own command has shown its error.
+    ends(&mut cluster, 3, false);
+    assert!(!cluster.kinds(4).contains(&MoveFailed));
+}
+
+#[test]
 fn volumes_that_backups_leave_out_are_named_with_their_untrusted_worker() {
     let mut cluster = Cluster::new();
     cluster.local_volume("n2", json!([copy_on(2)]));

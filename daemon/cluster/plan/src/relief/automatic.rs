@@ -24,7 +24,7 @@ const MIN_AGE: SignedDuration = SignedDuration::from_mins(1);
 /// The time for which a task stays where it has moved.
 const TASK_REST: SignedDuration = SignedDuration::from_mins(10);
 /// The time for which an app stays after any attempt to move it, the owner's included.
-pub(crate) const APP_REST: SignedDuration = SignedDuration::from_hours(7 * 24);
+pub const APP_REST: SignedDuration = SignedDuration::from_hours(7 * 24);
 /// A board that has been away for less may be restarting, and take its tasks back.
 const ABSENCE: SignedDuration = SignedDuration::from_mins(10);
 /// Backoffs end without any change in the cluster.

@@ -95,6 +95,8 @@ kinds! {
     BoardCrowded = "board-crowded", Warning;
     /// The board could take apps from a busy board.
     BoardUnderused = "board-underused", Hint;
+    /// The cluster has failed to move the app, by itself, to a board with more room.
+    MoveFailed = "move-failed", Warning;
     /// The board is drained, and still has the only copy of a volume.
     DataOnDrainedBoard = "data-on-drained-board", Warning;
     /// The runtime hangs for containers of the board.
