@@ -67,6 +67,7 @@ pub use loader::Loader;
 pub use management::APP_LABEL;
 pub use names::suggest_name;
 pub use new_volumes::create_volumes;
+pub use optional::is_stopped_by_owner;
 pub use plan::{Action, Kind, Step};
 pub use problem::{Field, Problem, Severity};
 pub use programs::{CONTAINERS_HERE, Program, programs, programs_here};

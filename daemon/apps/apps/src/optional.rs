@@ -41,3 +41,8 @@ fn switch_off(service: &mut WantedService, state: &str) -> Problem {
     );
     Problem::new(Severity::Note, None, text)
 }
+
+/// True of a service without replicas that is not just an optional service without room.
+pub fn is_stopped_by_owner(service: &model::ServiceSpec) -> bool {
+    service.replicas() == Some(0) && !spec::is_optional(&service.labels)
+}

@@ -212,7 +212,12 @@ async fn services_of(api_client: &ApiClient, name: &str, wanted: Wanted) -> anyh
     let mut found = list(api_client).await?;
     found.retain(|status| members.iter().any(|member| member.id == status.id));
     if wanted == Wanted::Followers {
-        found.retain(|status| status.mode != AppUpdateMode::Off);
+        // Nothing can show that the new image of a stopped service works.
+        let is_stopped = |member: &&Service| apps::is_stopped_by_owner(&member.spec);
+        let stopped: Vec<&Service> = members.iter().copied().filter(is_stopped).collect();
+        found.retain(|status| {
+            status.mode != AppUpdateMode::Off && stopped.iter().all(|one| one.id != status.id)
+        });
         if found.is_empty() {
             let specs = members.iter().map(|member| &member.spec);
             let specs = specs.filter(|spec| {

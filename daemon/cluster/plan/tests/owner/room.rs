@@ -4,7 +4,8 @@
 //! - a crowded board has a condition, and its remedy or the time window ends the crowding;
 //! - data moves only with the owner's consent;
 //! - after any step the app falls asleep again, or its status says why not;
-//! - sleeping and waking move no task.
+//! - sleeping and waking move no task;
+//! - all of this holds with an estimate that is far too high, since measurements replace it.
 
 use super::home::{Home, SERVICES};
 use super::memory::Memory;
@@ -32,6 +33,10 @@ fn an_owner_has_crowded_boards_and_a_sleeping_app() {
         let rng = &mut StdRng::seed_from_u64(seed);
         let [db, web] = data_boards(home);
         assert_eq!(db, web, "the new app's data is on two boards");
+        if seed % 2 == 1 {
+            spec::change(&mut home.simulated, "shop_db", &["label:com.bramble.memory=64G"]);
+        }
+
         home.switch_sleep();
         check_sleep(home);
         for _ in 0..STEPS_PER_SEED {

@@ -28,7 +28,7 @@ enum Data {
 /// If some data can't be saved, and the service's labels don't accept that.
 pub(super) fn to_save(draft: &Draft<'_>, service: &Service) -> Result<Copies, String> {
     let wanted = draft.label_options(&service.id).update.backup;
-    if wanted == UpdateBackup::Nothing {
+    if wanted == UpdateBackup::Nothing || super::readiness::is_optional_and_off(service) {
         return Ok(Copies::new());
     }
     let (mut copies, mut unsaved) = (Copies::new(), BTreeSet::new());

@@ -198,11 +198,20 @@ pub(super) fn check_steady(draft: &Draft<'_>, service: &Service) -> Result<(), S
         Some(UpdateState::Paused | UpdateState::RollbackPaused) if is_failing => {}
         Some(_) => return Err("another update of the service is under way or paused".to_owned()),
     }
-    if !is_failing && running_since(draft, service).is_none() {
+    if !is_failing && !is_optional_and_off(service) && running_since(draft, service).is_none() {
         return Err("not all of the service's tasks are running".to_owned());
     }
     let volumes = data::names(&data::to_save(draft, service).unwrap_or_default());
     claims::check_volumes(draft, &volumes).map_err(Conflict::refusal)
+}
+
+/// An optional service without replicas takes its new image untried, so that it matches the rest of its app when it is switched on.
+pub(super) fn is_optional_and_off(service: &Service) -> bool {
+    service.spec.replicas() == Some(0) && spec::is_optional(&service.spec.labels)
+}
+
+pub(super) fn is_stopped_by_owner(service: &Service) -> bool {
+    service.spec.replicas() == Some(0) && !is_optional_and_off(service)
 }
 
 /// True if a service keeps failing, or waits for another service of its app that does.

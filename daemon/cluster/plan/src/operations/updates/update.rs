@@ -178,9 +178,11 @@ fn add_siblings(
             .find(|member| tag(&member.update.previous_image) == tag(other.spec.image()));
         let same = same.map(|member| member.update.digest.clone());
         let updates = record::current(draft, &other);
+        let is_stopped = readiness::is_stopped_by_owner(&other);
+
         // A service that is just restarting joins too, and the update waits for it: otherwise only a part of the app would be updated.
         let own = match (mode, operation.is_automatic) {
-            _ if !spec.is_of_whole_app || other.spec.is_job() || other.spec.replicas() == Some(0) => None,
+            _ if !spec.is_of_whole_app || other.spec.is_job() || is_stopped => None,
             (AppUpdateMode::Off, _) if draft.label_options(&first.id).update.is_on() => None,
             (_, false) => updates.newer.map(|newer| newer.digest),
             (_, true) => match readiness::regardless_of_others(draft, &other, &updates) {

@@ -28,7 +28,7 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation, members: &[
         return cancel(operation, REPLACED);
     }
     if members.first().is_some_and(|member| {
-        member.service.spec.replicas() == Some(0) || draft.is_app_stopped(&member.service)
+        readiness::is_stopped_by_owner(&member.service) || draft.is_app_stopped(&member.service)
     }) {
         return cancel(operation, "a user has stopped the service meanwhile");
     }
@@ -117,6 +117,10 @@ pub(super) fn is_healthy(
     if health::is_done(draft, service) {
         return Ok(!is_rolling);
     }
+    if readiness::is_optional_and_off(service) {
+        return Ok(true);
+    }
+
     let began = operation.phase_start();
     let has_new_task = draft
         .tasks_of(&service.id)
