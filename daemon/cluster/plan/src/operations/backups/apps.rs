@@ -1,12 +1,13 @@
 //! The volumes that belong together in a backup: those of an app, and of the apps that share a volume with it.
 
 use super::{home, is_trusted};
-use crate::apps;
 use crate::draft::Draft;
 use crate::operations::unfinished_restores;
+use crate::{apps, local_volumes};
 use management::{Backup, SavedApp};
-use model::{NodeId, NodeState, connected_groups};
+use model::{Contents, NodeId, NodeState, Service, connected_groups};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// All apps, in groups that share no volume.
 pub(crate) fn all_groups(draft: &Draft<'_>) -> Vec<Vec<SavedApp>> {
@@ -38,9 +39,14 @@ pub(super) fn with_their_apps(draft: &Draft<'_>, names: &[String]) -> Vec<String
     let (groups, mut all) = (all_groups(draft), BTreeSet::new());
     for name in names {
         let is_volume = draft.local_volume(name).is_some() || draft.volume_named(name).is_some();
-        if !is_volume {
-            all.extend(apps::scope::shares_of(draft, &draft.members_of(name)));
-        }
+        let members = if is_volume {
+            Vec::new()
+        } else {
+            draft.members_of(name)
+        };
+        let per_board = on_every_board(draft, &members);
+        all.extend(apps::scope::shares_of(draft, &members));
+        all.extend(per_board.iter().cloned());
 
         let is_meant = |app: &SavedApp| {
             if is_volume {
@@ -53,10 +59,24 @@ pub(super) fn with_their_apps(draft: &Draft<'_>, names: &[String]) -> Vec<String
             Some(group) if group.iter().any(|app| !app.volumes.is_empty()) => {
                 all.extend(group.iter().flat_map(|app| app.volumes.clone()));
             }
-            _ => drop(all.insert(name.clone())),
+            _ => all.extend(per_board.is_empty().then(|| name.clone())),
         }
     }
     all.into_iter().collect()
+}
+
+/// The volumes that an app's global services write to. Each board has files of its own, so these volumes are in no group.
+fn on_every_board(draft: &Draft<'_>, members: &[Arc<Service>]) -> Vec<String> {
+    let global = members.iter().filter(|member| member.spec.is_global());
+    let tasks = global.flat_map(|member| draft.tasks_of(&member.id));
+    let mounts = tasks.flat_map(|task| local_volumes::mounts(draft, task));
+
+    let has_files = |name: &str| {
+        let volume = draft.local_volume(name);
+        volume.is_some_and(|volume| volume.copies.iter().any(|copy| copy.contents == Contents::Files))
+    };
+    let written = mounts.filter(|mount| mount.is_writable && !mount.is_folder() && has_files(&mount.name));
+    written.map(|mount| mount.name).collect()
 }
 
 /// True if a backup has the app's own name, for its anonymous volumes.
