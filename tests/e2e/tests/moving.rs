@@ -44,6 +44,11 @@ fn an_import_believes_the_containers() -> Result<()> {
         .part("a shell's values", || what_the_file_does_not_say_arrives(&site))?;
     site.lab
         .part("no file", || a_stack_without_a_file_keeps_its_secrets(&site))?;
+    site.lab.part("an absolute env_file", || {
+        an_env_file_may_have_an_absolute_path(&site)
+    })?;
+    site.lab
+        .part("inner folders", || a_file_manager_comes_last(&site))?;
     site.lab
         .part("shared folders", || a_later_project_brings_its_newest_data(&site))
 }
@@ -413,6 +418,20 @@ fn what_the_file_does_not_say_arrives(site: &Site) -> Result<()> {
     same("radarr_stopped 0/0\nradarr_web 1/1", &services.ok()?)
 }
 
+fn an_env_file_may_have_an_absolute_path(site: &Site) -> Result<()> {
+    let (old, board) = (site.old(), site.lab.board(1));
+    let file = file_with(&format!("env_file: '{}/a.env'", site.folder("absolute")));
+    site.compose_up(old, "absolute", &file, "echo COLOUR=green >a.env")?;
+
+    let imported = site.import(&old.docker_host(), "absolute --board board-1 --yes");
+    contains(&imported.stderr, "a.env. To keep the file")?;
+    imported.ok()?;
+    same(
+        "green",
+        &exec(board, &task(board, "absolute_web")?, "echo $COLOUR")?,
+    )
+}
+
 /// tmpfs stands in for a server's file system.
 fn a_stack_without_a_file_keeps_its_secrets(site: &Site) -> Result<()> {
     let (old, board) = (site.old(), site.lab.board(1));
@@ -437,6 +456,34 @@ fn a_stack_without_a_file_keeps_its_secrets(site: &Site) -> Result<()> {
     let spec = docker(board, "service inspect stack_web")?;
     ensure!(spec.contains("size=9m") && !spec.contains("horse"), "{spec}");
     contains(&spec, &docker(board, "network inspect -f {{.Id}} proxy")?)
+}
+
+fn a_file_manager_comes_last(site: &Site) -> Result<()> {
+    let (old, board, host) = (site.old(), site.lab.board(1), &site.old().docker_host());
+    let setup = "mkdir -p ../disk/films; touch ../disk/films/first";
+    for (project, mount) in [("player", "../disk/films:/films"), ("browser", "../disk:/disk")] {
+        site.compose_up(old, project, &file_with(&format!("volumes: ['{mount}']")), setup)?;
+    }
+    site.import(host, "player --board board-1 --yes").ok()?;
+    script(
+        old,
+        "docker rm player-web-1; docker exec browser-web-1 touch /disk/films/late",
+    )?;
+
+    let elsewhere = failure(site.import(host, "browser --board board-2 --yes"))?;
+    contains(&elsewhere, "the app needs volumes on board-1")?;
+
+    let said = site.import(host, "browser --yes").ok()?;
+    ensure!(
+        said.contains("Not copied, so keep them") && !said.contains("You can delete"),
+        "{said}"
+    );
+
+    exec(board, &task(board, "player_web")?, "touch /films/new")?;
+    same(
+        "first new",
+        &exec(board, &task(board, "browser_web")?, "echo $(ls /disk/films)")?,
+    )
 }
 
 fn a_later_project_brings_its_newest_data(site: &Site) -> Result<()> {

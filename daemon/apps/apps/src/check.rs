@@ -32,6 +32,8 @@ pub struct Check {
     pub variables: Vec<Variable>,
     /// The files that the compose file names.
     pub files: Vec<NamedFile>,
+    /// The file outside the app without which the compose file does not load.
+    pub foreign_file: Option<String>,
     /// All profiles of the file.
     pub profiles: Vec<String>,
     /// The folders that become volumes or files of the app.
@@ -407,6 +409,7 @@ impl Check {
             });
         }
         self.problems.extend(loaded.problem.clone());
+        self.foreign_file.clone_from(&loaded.foreign_file);
         self.problems.append(&mut self.wanted.problems);
     }
 }

@@ -35,6 +35,8 @@ pub(crate) struct Loaded {
     /// The project in Compose's canonical form. Missing files count as empty.
     pub project: Option<Json>,
     pub missing: Vec<String>,
+    /// The file outside the app at which the loader has stopped.
+    pub foreign_file: Option<String>,
     /// Variables without a value.
     pub unset: Vec<String>,
     /// Secret variables in places where the loader needs their values, such as ports.
@@ -279,6 +281,7 @@ pub(crate) async fn load(loader: &Loader, app: &str, source: &Source) -> Result<
             let text =
                 format!("{written} can't be read: an app has only its own files. Use a relative path.");
             loaded.problem = Some(Problem::error(lines::with(&source.file, written), text));
+            loaded.foreign_file = Some(written.to_owned());
             return Ok(loaded);
         };
         loaded.missing.push(path.clone());

@@ -4,6 +4,7 @@ use super::images::{platform_of, runs};
 use super::old::OldProject;
 use crate::check::Check;
 use crate::problem::Problem;
+use crate::translate::WantedService;
 use client::ApiClient;
 use model::errdefs::Error;
 use model::{Availability, Node, NodeState, size_in_words};
@@ -44,6 +45,30 @@ pub fn candidates(mut nodes: Vec<Node>, check: &Check, old: &OldProject, wanted:
     let best = best.map(model::Platform::normal);
     nodes.retain(|node| Some(node.description.platform.normal()) == best);
     nodes
+}
+
+/// An error for each service that would wait for ever, while the old project is down.
+pub fn unplaceable(nodes: &[Node], check: &Check) -> Vec<Problem> {
+    let lacking = check.wanted.services.iter().filter(|service| {
+        let fits = |node: &Node| spec::fits(&service.spec.task_template, &service.spec.labels, node);
+        service.spec.replicas() != Some(0) && !nodes.iter().any(fits)
+    });
+
+    let problem = |service: &WantedService| {
+        let text = match service.spec.labels.get("bramble.devices") {
+            Some(devices) => format!(
+                "{}: no board has {devices} and meets the file's constraints. Stop the project and plug the device into a board, or \
+                 take the device out of a copy of the file, and name that with --file.",
+                service.key
+            ),
+            None => format!(
+                "{}: no board meets the file's constraints. Change them in a copy of the file, and name that with --file.",
+                service.key
+            ),
+        };
+        Problem::error(None, text)
+    };
+    lacking.map(problem).collect()
 }
 
 /// The room of those of these boards that have reported theirs.

@@ -31,6 +31,7 @@ pub(super) fn of_project(old: &OldProject, project: &Json, source: &Source) -> V
             continue;
         }
         problems.extend(of_environment(container, service, source));
+        problems.extend(of_program(container, service, source));
         problems.extend(of_mounts(container, service, old));
     }
 
@@ -49,20 +50,58 @@ pub(super) fn of_project(old: &OldProject, project: &Json, source: &Source) -> V
     problems
 }
 
-fn of_environment(container: &Container, service: &Json, source: &Source) -> Vec<Problem> {
-    let reveal = |value: &str| {
-        secrets::replace_tokens(
-            value,
-            &str::to_owned,
-            &mut |name| match source.variables.get(name) {
-                Some(Value::Secret(text)) => text.reveal().clone(),
-                _ => String::new(),
-            },
-        )
+/// A text of the loaded project, with the values of its secret variables.
+fn reveal(text: &str, source: &Source) -> String {
+    secrets::replace_tokens(
+        text,
+        &str::to_owned,
+        &mut |name| match source.variables.get(name) {
+            Some(Value::Secret(text)) => text.reveal().clone(),
+            _ => String::new(),
+        },
+    )
+}
+
+fn of_program(container: &Container, service: &Json, source: &Source) -> Option<Problem> {
+    let words = |value: &Json| -> Vec<String> {
+        let all = value
+            .as_array()
+            .map_or(std::slice::from_ref(value), Vec::as_slice);
+        all.iter()
+            .map(|word| reveal(text(word), source))
+            .filter(|word| !word.is_empty())
+            .collect()
     };
+    let keys = [
+        ("entrypoint", "Entrypoint"),
+        ("command", "Cmd"),
+        ("user", "User"),
+        ("working_dir", "WorkingDir"),
+    ];
+    let differs = |(key, field): &(&str, &str)| {
+        let planned = match &service[key] {
+            // Another entrypoint drops the image's command.
+            Json::Null if *key == "command" && !service["entrypoint"].is_null() => &Json::Null,
+            Json::Null => &container.image["Config"][field],
+            planned => planned,
+        };
+        words(planned) != words(&container.details["Config"][field])
+    };
+
+    let changed: Vec<&str> = keys.into_iter().filter(differs).map(|(key, _)| key).collect();
+    (!changed.is_empty() && !container.image.is_null()).then(|| {
+        danger(format!(
+            "{}: the container has another {} than the file. The app follows the file.",
+            container.service(),
+            changed.join(" and ")
+        ))
+    })
+}
+
+fn of_environment(container: &Container, service: &Json, source: &Source) -> Vec<Problem> {
     let (actual, planned) = (container.environment(), &service["environment"]);
 
-    let set = members(planned).filter_map(|(name, value)| Some((name, reveal(value.as_str()?))));
+    let set = members(planned).filter_map(|(name, value)| Some((name, reveal(value.as_str()?, source))));
     let changed = set.filter(|(name, value)| actual.get(name.as_str()) != Some(&value.as_str()));
     let changed: Vec<String> = changed.map(|(name, _)| name.clone()).collect();
 
@@ -119,9 +158,10 @@ fn of_mounts(container: &Container, service: &Json, old: &OldProject) -> Vec<Pro
 
         // Other apps share a folder outside the project by its path, so a wrong path would mix their files.
         let (planned, actual) = (text(&entry["source"]), text(&mount["Source"]));
-        let is_shared = crate::paths::relative(planned).is_none_or(|path| crate::paths::is_shared(&path));
+        let relative = crate::paths::relative(planned);
+        let is_shared = relative.as_deref().is_none_or(crate::paths::is_shared);
         let is_other = old
-            .locate(planned)
+            .locate(relative.as_deref().unwrap_or(planned))
             .is_some_and(|path| std::path::Path::new(&path) != std::path::Path::new(actual));
         if entry["type"] == "bind" && mount["Type"] == "bind" && old.board.is_none() && is_other {
             let text = format!(

@@ -17,7 +17,7 @@ mod transfers;
 mod variables;
 
 pub use adapt::{adapt, has_only_active_services};
-pub use board::{Room, candidates, choose_board, rooms};
+pub use board::{Room, candidates, choose_board, rooms, unplaceable};
 pub use images::{Image, choose_images};
 pub use old::{Container, OldProject};
 pub use rebuild::rebuild;

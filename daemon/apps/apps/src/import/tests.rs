@@ -237,12 +237,38 @@ fn differences_are_found_in_both_directions() {
             "./db",
             vec![Severity::Question],
         ),
+        (&same, "./old-host/srv/shop/db", vec![]),
         (&same, "./other", vec![Severity::Question]),
         (&same, "/DATA/AppData/config", vec![Severity::Error]),
     ] {
         let found = differences::of_project(&shop(), &project_with(environment, folder), &Source::default());
         assert_eq!(severities(&found), expected, "{environment} {folder}");
     }
+}
+
+#[test]
+fn a_program_that_was_edited_after_its_start_is_named() {
+    for (key, value) in [("user", json!("2000")), ("command", json!(["serve"]))] {
+        let mut project = project_with(&json!({ "PRICE": "$5" }), "./db");
+        project["services"]["db"][key] = value;
+
+        let found = differences::of_project(&shop(), &project, &Source::default());
+        assert!(
+            matches!(&found[..], [one] if one.to_string().contains(key)),
+            "{found:?}"
+        );
+    }
+}
+
+#[test]
+fn a_device_that_no_board_has_is_named_before_the_stop() {
+    let stick = json!([{ "source": "/dev/ttyUSB0", "target": "/dev/ttyUSB0" }]);
+    let check = checked(&json!({ "image": "postgres:17", "devices": stick }));
+    let mut boards = [model::Node::default()];
+    assert_eq!(severities(&unplaceable(&boards, &check)), [Severity::Error]);
+
+    boards[0].description.devices = Some(vec!["/dev/ttyUSB0".to_owned()]);
+    assert_eq!(unplaceable(&boards, &check), []);
 }
 
 #[test]

@@ -43,6 +43,8 @@ pub struct Data {
     pub boards: BTreeSet<String>,
     /// What is not copied, since another project has brought it.
     pub reused: Vec<Reused>,
+    /// The folders inside a copied folder at which the app sees another project's volume instead of the copy.
+    pub covered: Vec<Reused>,
     /// The volumes for [`super::NewApp::own_folders`].
     pub own_folders: BTreeSet<String>,
     /// The volumes and folders with data that the app does not get.
@@ -120,6 +122,9 @@ pub fn transfers(check: &Check, old: &OldProject, skipped: &[String], own: &BTre
                 None => data.add_without_volume(check, old, mount),
             }
         }
+        if let Some(container) = old.container(&service.key) {
+            mounts(&service.spec).for_each(|new| data.add_covered(check, container, own, new));
+        }
     }
 
     let arriving = data
@@ -171,6 +176,47 @@ impl Data {
         }
     }
 
+    /// Plans for a mount that only the app has: another project's volume, inside one of the container's folders.
+    fn add_covered(&mut self, check: &Check, container: &Container, own: &BTreeSet<String>, new: &Mount) {
+        let (at, volume) = (
+            new.target.as_deref().unwrap_or_default(),
+            new.source.clone().unwrap_or_default(),
+        );
+        let around = container
+            .mounts()
+            .filter_map(|mount| Some((mount, Path::new(at).strip_prefix(destination(mount)).ok()?)))
+            .min_by_key(|(_, rest)| rest.as_os_str().len());
+        let Some((outer, rest)) =
+            around.filter(|(outer, rest)| outer["Type"] == "bind" && *rest != Path::new(""))
+        else {
+            return;
+        };
+        if mount_label(new, FOLDER_LABEL).is_none()
+            || !check.cluster.volumes.contains(&volume)
+            || own.contains(&volume)
+        {
+            return;
+        }
+
+        self.need_board_of(check, &volume);
+        let covered = Reused {
+            from: Path::new(origin(outer)).join(rest).to_string_lossy().into_owned(),
+            volume,
+            subpath: subpath(new).to_owned(),
+        };
+        if !self.covered.contains(&covered) {
+            self.covered.push(covered);
+        }
+    }
+
+    fn need_board_of(&mut self, check: &Check, volume: &str) {
+        let mut listed = check.cluster.listed_volumes.iter();
+        let existing = listed.find(|listed| volume_name(listed) == volume);
+        let board = existing.map(|listed| text(&listed["Status"]["Board"]));
+        self.boards
+            .extend(board.filter(|board| !board.is_empty()).map(str::to_owned));
+    }
+
     /// Plans for a mount whose place in the app is a volume that another project has brought.
     fn reuse(&mut self, check: &Check, old: &OldProject, mount: &Json, new: &Mount) {
         let (from, volume) = (origin(mount), new.source.clone().unwrap_or_default());
@@ -187,6 +233,12 @@ impl Data {
             return;
         }
 
+        if mount["RW"] == true && old.containers.iter().any(Container::is_running) {
+            self.report(danger(format!(
+                "{from} has come with another project, and is not copied again. If {} writes there before it has stopped, the import goes back.",
+                old.name
+            )));
+        }
         let reused = Reused {
             from: from.to_owned(),
             volume,
@@ -205,21 +257,13 @@ impl Data {
             driver.options.is_some_and(|options| !options.is_empty())
                 || driver.name.is_some_and(|name| name != "local")
         });
-        let existing = check
-            .cluster
-            .listed_volumes
-            .iter()
-            .find(|listed| volume_name(listed) == volume);
         let is_taken = check.cluster.volumes.contains(&volume) && !own.contains(&volume);
         let is_shared = mount_label(new, FOLDER_LABEL).is_some() || mount_label(new, STACK_LABEL).is_none();
         let is_in_place = old.board.is_some() && from == volume;
         // A folder inside a shared folder arrives with the outer one.
         let is_part = from.starts_with('/') && !subpath(new).is_empty();
         if is_taken && !has_driver {
-            let board = existing
-                .map(|listed| text(&listed["Status"]["Board"]))
-                .filter(|board| !board.is_empty());
-            self.boards.extend(board.map(str::to_owned));
+            self.need_board_of(check, &volume);
         }
         let earlier = self.transfers.iter().find(|earlier| earlier.volume == volume);
         let problem = match earlier {

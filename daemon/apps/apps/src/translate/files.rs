@@ -179,7 +179,8 @@ impl Translator<'_> {
         let owner = file.and_then(|file| file.private_to);
         if let Some((user, group)) = owner.filter(|_| settings["uid"].is_null()) {
             (settings["uid"], settings["gid"]) = (user.to_string().into(), group.to_string().into());
-            mode &= 0o700;
+            // Root has given such a file to the group of the program.
+            mode &= if user == 0 && group != 0 { 0o770 } else { 0o700 };
         }
         let has_key = file
             .and_then(|file| file.text())

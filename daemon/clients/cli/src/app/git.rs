@@ -68,7 +68,7 @@ pub struct Follow {
     /// A variable. Without =VALUE, the value is that of the environment.
     #[arg(long = "env", short = 'e', value_name = "NAME=VALUE", value_parser = variable, requires = "url")]
     variables: Vec<(String, String)>,
-    /// A file that the compose file names, but that is not in Git: its path there, and on this computer.
+    /// A file that is not in Git: its path in the app, and on this computer.
     #[arg(long = "add-file", value_name = "PATH[=FILE]", requires = "url")]
     files: Vec<String>,
     /// Also run the services of this profile.

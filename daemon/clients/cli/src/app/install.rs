@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 pub struct Install {
     /// The app, or STORE/APP; see bramble app catalog.
     app: String,
-    /// A setting, or a variable of a service. Without =VALUE, the value is that of the environment.
+    /// A setting, or a service's variable. Without =VALUE, the environment has the value.
     #[arg(long = "env", short = 'e', value_name = "NAME=VALUE", value_parser = variable)]
     variables: Vec<(String, String)>,
     /// Take the catalog's newer file and keep your edits, as bramble app upgrade does.

@@ -196,23 +196,23 @@ impl Job {
         Ok(sent)
     }
 
-    /// Fails unless a copy that another project has brought has all the files of this project's source.
-    pub(super) async fn verify(&self, reused: &Reused) -> Result<()> {
-        let Reused {
-            from,
-            volume,
-            subpath,
-        } = reused;
-        show_progress(&format!("Comparing {volume}"));
+    /// A file of the old server that another project's volume lacks, or has in an older version.
+    pub(super) async fn first_lacking(&self, reused: &Reused) -> Result<Option<String>> {
+        show_progress(&format!("Comparing {}", reused.volume));
         let copier = Copier {
             reader: self.reader.get().context("the old server's files are not open")?,
-            source: &source_of(from),
+            source: &source_of(&reused.from),
             cluster: &self.cluster,
-            target: &Place::find(&self.cluster, volume).await?,
+            target: &Place::find(&self.cluster, &reused.volume).await?,
             journals: &self.journals(),
         };
+        Box::pin(copier.first_lacking(&reused.subpath)).await
+    }
 
-        let Some(path) = Box::pin(copier.first_lacking(subpath)).await? else {
+    /// Fails unless a copy that another project has brought has all the files of this project's source.
+    pub(super) async fn verify(&self, reused: &Reused) -> Result<()> {
+        let Reused { from, volume, .. } = reused;
+        let Some(path) = Box::pin(self.first_lacking(reused)).await? else {
             return Ok(());
         };
         bail!(

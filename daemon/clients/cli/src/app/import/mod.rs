@@ -27,7 +27,7 @@ use engine::{Engine, Summary};
 use futures::future::LocalBoxFuture;
 use probe::Probe;
 use std::cell::OnceCell;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use workflows::copy::Reader;
 
@@ -191,6 +191,15 @@ impl Job {
         Box::pin(self.switch(&plan, signals)).await?;
         // Journals only save time, and are of no use now.
         let _ = tokio::fs::remove_dir_all(self.journals()).await;
+
+        // The app runs meanwhile: these comparisons only decide the advice.
+        for covered in &plan.covered {
+            let lacking = signals.guard(Box::pin(self.first_lacking(covered))).await;
+            if !matches!(lacking, Ok(None)) {
+                plan.left_behind.insert(covered.from.clone());
+            }
+        }
+        show_progress("");
         self.advise(&plan);
         Ok(())
     }
@@ -202,7 +211,17 @@ impl Job {
             self.old.name, self.engine.title
         );
 
-        let copied = plan.transfers.iter().map(|transfer| transfer.from.as_str());
+        let is_whole = |from: &&str| {
+            !plan
+                .left_behind
+                .iter()
+                .any(|inner| Path::new(inner).starts_with(from))
+        };
+        let copied = plan
+            .transfers
+            .iter()
+            .map(|transfer| transfer.from.as_str())
+            .filter(is_whole);
         let (shared, own): (Vec<&str>, Vec<&str>) =
             copied.partition(|from| self.engine.has_other_users(&self.old.name, from));
         if !own.is_empty() {

@@ -2,6 +2,7 @@
 
 use super::Job;
 use super::copying::source_of;
+use super::probe::Found;
 use crate::app::report;
 use crate::terminal::{show_progress, size};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
@@ -21,6 +22,7 @@ pub(super) struct Plan {
     pub app: NewApp,
     pub transfers: Vec<Transfer>,
     pub reused: Vec<Reused>,
+    pub covered: Vec<Reused>,
     pub left_behind: BTreeSet<String>,
     pub record: UnfinishedImport,
     /// The [`import::questions`] that the user has seen.
@@ -70,6 +72,9 @@ impl Job {
         let (source, preview) = Box::pin(self.read_source(&mut findings.problems)).await?;
         let nodes: Vec<Node> = api.get("/nodes").await?;
         let wanted = self.wanted_board(&nodes, &record)?;
+        findings.problems.extend(import::unplaceable(&nodes, &preview));
+        findings.ensure_no_error()?;
+
         let mut boards = import::candidates(nodes, &preview, old, wanted.as_deref());
         let first = boards.first().with_context(|| {
             let board = wanted.as_deref().unwrap_or("a board");
@@ -101,7 +106,7 @@ impl Job {
         findings.ensure_no_error()?;
         ensure!(check.is_ready(), "its file has no services");
 
-        let data = import::transfers(&check, old, &self.options.skipped, &own);
+        let mut data = import::transfers(&check, old, &self.options.skipped, &own);
         findings.problems.extend(data.problems);
         findings.ensure_no_error()?;
 
@@ -121,7 +126,14 @@ impl Job {
             let verb = if image.copied_id.is_some() { "copy" } else { "pull" };
             format!("{verb:9} image {}, for {}", image.reference(), image.service)
         }));
-        Box::pin(self.open_reader(&data.transfers, &data.reused)).await?;
+
+        // The owner may have deleted an inner folder after its project has moved in.
+        for covered in std::mem::take(&mut data.covered) {
+            if matches!(Box::pin(self.read(&covered.from)).await?, Found::Folder) {
+                data.covered.push(covered);
+            }
+        }
+        Box::pin(self.open_reader(&data.transfers, &[&data.reused[..], &data.covered].concat())).await?;
         let bytes = Box::pin(self.measure(&data.transfers, findings)).await?;
         for reused in &data.reused {
             findings.steps.push(format!(
@@ -132,6 +144,16 @@ impl Job {
                 findings.add(Severity::Error, format!("{error:#}."));
             }
         }
+        for covered in &data.covered {
+            if let Some(path) = Box::pin(self.first_lacking(covered)).await? {
+                let text = format!(
+                    "The app sees {} in the volume {}, which lacks {path:?} or has an older version. Bring what you need over with bramble files upload.",
+                    covered.from, covered.volume
+                );
+                findings.add(Severity::Question, text);
+            }
+        }
+
         let images = Box::pin(self.missing_image_bytes(&app)).await;
         match import::choose_board(&import::rooms(api, &boards).await?, bytes, images) {
             Ok(board) => record.board = board,
@@ -149,6 +171,7 @@ impl Job {
             app,
             transfers: data.transfers,
             reused: data.reused,
+            covered: data.covered,
             left_behind: data.left_behind,
             record,
             questions: import::questions(&check),

@@ -125,7 +125,7 @@ fn first_entry(archive: &[u8]) -> Result<Found> {
         executable: mode & 0o100 != 0,
         private_to: id(header.uid())
             .zip(id(header.gid()))
-            .filter(|_| mode & 0o077 == 0),
+            .filter(|_| mode & 0o007 == 0),
     }))
 }
 

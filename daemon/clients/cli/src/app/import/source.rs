@@ -6,17 +6,38 @@ use super::probe::{Found, Probe};
 use crate::app::folder::{DOT_ENV, MAX_ROUNDS, read_file};
 use crate::terminal::show_progress;
 use anyhow::{Context as _, Result};
-use apps::{Check, File, OVERRIDE_PREFIX, Problem, Source, Value, import};
+use apps::{Check, File, OVERRIDE_PREFIX, Problem, Severity, Source, Value, import};
 use std::collections::BTreeSet;
 
 impl Job {
     /// The app's source, with its check against an empty cluster.
     pub(super) async fn read_source(&self, problems: &mut Vec<Problem>) -> Result<(Source, Box<Check>)> {
-        let mut source = Box::pin(self.compose_files()).await?.unwrap_or_else(|| {
-            let (source, lacks) = import::rebuild(&self.old);
-            problems.extend(lacks);
-            source
-        });
+        if let Some(source) = Box::pin(self.compose_files()).await? {
+            let mut notes = Vec::new();
+            let (source, preview) = Box::pin(self.prepare(source, &mut notes)).await?;
+
+            // The containers know what such a file has said. An owner who has edited a copy wants to hear of the mistake instead.
+            let Some(path) = preview
+                .foreign_file
+                .as_ref()
+                .filter(|_| self.options.file.is_none())
+            else {
+                problems.extend(notes);
+                return Ok((source, preview));
+            };
+            let text = format!(
+                "The compose file is not used, as it reads {path}. To keep the file, make that path relative in a copy."
+            );
+            problems.push(Problem::new(Severity::Warning, None, text));
+        }
+
+        let (source, lacks) = import::rebuild(&self.old);
+        problems.extend(lacks);
+        Box::pin(self.prepare(source, problems)).await
+    }
+
+    /// Adds the files, variables and profiles with which the project runs.
+    async fn prepare(&self, mut source: Source, problems: &mut Vec<Problem>) -> Result<(Source, Box<Check>)> {
         source.place = Some(self.old.label("working_dir").to_owned()).filter(|folder| !folder.is_empty());
         for (name, value) in &self.options.variables {
             source
@@ -100,7 +121,7 @@ impl Job {
     }
 
     /// Reads a path on the old host, or else beside the file of `--file`.
-    async fn read(&self, path: &str) -> Result<Found> {
+    pub(super) async fn read(&self, path: &str) -> Result<Found> {
         if let Some((place, container)) = self.old.locate(path).zip(self.old.containers.first()) {
             show_progress(&format!("Reading {}", place.escape_debug()));
             let probe = Probe::new(&self.engine.api, &self.old.name, self.old.board.as_deref());
