@@ -62,6 +62,7 @@ const STAGES: [(&str, Stage); 9] = [
     ("removal", |app| app.remove()),
 ];
 const DONE: &str = "ok";
+const EVERYWHERE: &str = "on every board";
 const NO_DATA: &str = "no data";
 
 #[test]
@@ -100,6 +101,11 @@ fn live(name: &str, mebibytes: u64, half: usize) -> Result<()> {
         .sh(&["sh", "-c", store, "sh", &path, CATALOG, stand_in, REGISTRY])
         .ok()?;
 
+    for board in lab.boards() {
+        // The image has D-Bus, which Home Assistant mounts.
+        script(board, "mkdir -p /run/dbus")?;
+    }
+
     let web = Web::serve(lab, folder.path())?;
     bramble(board, &["store", "add", "lab", &web.url("store.tar.gz")?]).ok()?;
     Repository::init(lab, board)?;
@@ -113,10 +119,8 @@ fn live(name: &str, mebibytes: u64, half: usize) -> Result<()> {
             match run(&app) {
                 Ok(cell) => cells.push(cell),
                 Err(error) => {
-                    failures.push(format!(
-                        "{name}, {stage}: {error:#}\n{}",
-                        app.run("app show NAME").stdout
-                    ));
+                    println!("{name}, {stage}: {error:#}\n{}", app.run("app show NAME").stdout);
+                    failures.push(format!("{name}: {stage}"));
                     app.remove().with_context(|| failures.join("\n"))?;
                     break;
                 }
@@ -166,6 +170,10 @@ impl<'a> App<'a> {
 
     fn has_data(&self) -> bool {
         self.file.contains("\nvolumes:")
+    }
+
+    fn is_global(&self) -> bool {
+        self.file.contains("mode: global")
     }
 
     /// Gives the tags of the app's images a new release.
@@ -219,6 +227,14 @@ impl<'a> App<'a> {
     /// The distinct answers of the services to a command. A sleeping app wakes.
     fn ask(&self, command: &str) -> Result<String> {
         let mut answers = BTreeSet::new();
+        for board in self.lab.boards().iter().filter(|_| self.is_global()) {
+            let tasks = format!("docker ps -q -f label=com.docker.stack.namespace={}", self.name);
+            let said = script(
+                board,
+                &format!("for task in $({tasks}); do docker exec $task {command}; done"),
+            )?;
+            answers.extend(said.lines().map(str::to_owned));
+        }
         for service in self.services()? {
             let exec = format!("app exec -i=false NAME {service} {command}");
             answers.insert(
@@ -315,6 +331,9 @@ impl<'a> App<'a> {
         if !self.has_data() {
             return Ok(NO_DATA);
         }
+        if self.is_global() {
+            return Ok(EVERYWHERE);
+        }
         self.run("backup rehearse NAME").ok().map(|_| DONE)
     }
 
@@ -323,15 +342,50 @@ impl<'a> App<'a> {
             return Ok(NO_DATA);
         }
         self.ask("stand-in write later")?;
-        self.run("restore --app NAME --yes").ok()?;
+        if self.is_global() {
+            self.restore_each_board()?;
+        } else {
+            self.run("restore --app NAME --yes").ok()?;
+        }
         self.has("2", "first")
     }
 
-    fn move_away(&self) -> Result<&'static str> {
-        if self.file.contains("mode: global") {
-            return Ok("on every board");
+    /// Each board has files of its own, in snapshots of its own.
+    fn restore_each_board(&self) -> Result<()> {
+        let snapshots: Vec<Value> = serde_json::from_str(&self.run("backup ls --json").ok()?)?;
+        self.run("app stop NAME").ok()?;
+
+        for board in ["board-1", "board-2"] {
+            let path = format!("/volumes/{}_data", self.name);
+            let newest = snapshots
+                .iter()
+                .rfind(|one| one["Host"] == board && one["Path"] == path);
+            let id = newest
+                .and_then(|one| one["Id"].as_str())
+                .context("the board has no backup")?;
+            self.run(&format!(
+                "restore --volume NAME_data --replace --board {board} --snapshot {id}"
+            ))
+            .ok()?;
         }
-        let first = self.services()?.pop().context("the app has no service")?;
+        self.run("app start NAME").ok().map(drop)
+    }
+
+    fn move_away(&self) -> Result<&'static str> {
+        if self.is_global() {
+            return Ok(EVERYWHERE);
+        }
+
+        // Services without volumes stay where they are.
+        let mut services = self.services()?;
+        services.sort_by_cached_key(|key| {
+            let mounts = format!(
+                "service inspect -f {{{{.Spec.TaskTemplate.ContainerSpec.Mounts}}}} {}_{key}",
+                self.name
+            );
+            docker(self.board, &mounts).is_ok_and(|mounts| mounts.contains("volume"))
+        });
+        let first = services.pop().context("the app has no service")?;
         let place = || {
             let tasks = format!(
                 "service ps -f desired-state=running --format json {}_{first}",
@@ -346,7 +400,15 @@ impl<'a> App<'a> {
             unknown => bail!("the app is on {unknown:?}"),
         };
 
-        self.run(&format!("app move NAME {other} --same-folders")).ok()?;
+        if self.has_data() {
+            self.run(&format!("app move NAME {other} --same-folders")).ok()?;
+        } else {
+            let bind = format!(
+                "service update --constraint-add node.hostname=={other} {}_{first}",
+                self.name
+            );
+            docker(self.board, &bind)?;
+        }
         must_become("the app's board", TIMEOUT, || contains(&place()?, other))?;
         self.has("2", "first")
     }

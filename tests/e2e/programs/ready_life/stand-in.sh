@@ -11,6 +11,8 @@ serve() {
     trap 'exit 0' TERM INT
     # Mosquitto saves its database at this signal.
     trap 'cd /mosquitto/data && touch new && mv new mosquitto.db' USR1
+    # Samba's health check looks for its port.
+    [ -z "${ACCOUNT_pi:-}" ] || busybox httpd -p 445
     while :; do
         sleep 9999 &
         wait
@@ -26,5 +28,4 @@ entrypoint.sh* | cron.sh* | jellyfin* | python* | "mosquitto -c" | *" web" | *" 
 mosquitto_passwd*) touch passwords ;;
 "syncthing generate") mkdir -p "$STHOMEDIR" && cat >/dev/null ;;
 curl*) echo Healthy ;;
-netstat*) echo "0.0.0.0:445 " ;;
 esac

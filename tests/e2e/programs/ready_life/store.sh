@@ -19,7 +19,7 @@ cd root
 mkdir -p app/bin usr/bin jellyfin docker-entrypoint-hooks.d/before-starting
 printf '%s\n' "$3" >bin/stand-in
 chmod 755 bin/stand-in
-for program in cloudflared curl entrypoint.sh gitea mariadb-admin mariadb-dump mosquitto mosquitto_passwd mosquitto_sub nc netstat ntfy \
+for program in cloudflared curl entrypoint.sh gitea mariadb-admin mariadb-dump mosquitto mosquitto_passwd mosquitto_sub nc ntfy \
     pg_dumpall pg_isready syncthing valkey-cli wget ../app/bin/python ../cron.sh ../entrypoint.sh ../jellyfin/jellyfin ../usr/bin/miniflux; do
     ln -sf /bin/stand-in "bin/$program"
 done
