@@ -89,6 +89,39 @@ fn the_second_half_of_the_catalog_lives_on_4_gb() -> Result<()> {
     live("ready-life-4b", 3793, 1)
 }
 
+/// As Paperless-ngx, the app has an empty volume in a service that waits for another.
+#[test]
+fn an_empty_volume_cancels_no_deployment() -> Result<()> {
+    let lab = &boards_with("ready-life-empty", &[3793])?;
+    let (board, folder) = (lab.board(1), tempfile::tempdir()?);
+    Repository::init(lab, board)?;
+
+    let file = folder.path().join("compose.yaml");
+    for image in ["nginx:1.10", "nginx:1.11"] {
+        let labels = "deploy: {labels: {bramble.update.healthy_time: 3s}}";
+        let web = format!("{{image: '{image}', volumes: ['inbox:/inbox'], depends_on: [db], {labels}}}");
+        let db = "{image: busybox, init: true, command: [sh, -c, 'date >/data/rows; exec sleep 9999'], volumes: ['rows:/data']}";
+        fs::write(
+            &file,
+            format!("services: {{web: {web}, db: {db}}}\nvolumes: {{inbox: {{}}, rows: {{}}}}\n"),
+        )?;
+
+        bramble(
+            board,
+            &[
+                "app",
+                "deploy",
+                "papers",
+                "--yes",
+                "--file",
+                &file.to_string_lossy(),
+            ],
+        )
+        .ok()?;
+    }
+    contains(&docker(board, "service ls")?, "nginx:1.11")
+}
+
 fn live(name: &str, mebibytes: u64, half: usize) -> Result<()> {
     let lab = &boards_with(name, &[mebibytes; 2])?;
     let (board, folder) = (lab.board(1), tempfile::tempdir()?);

@@ -123,7 +123,12 @@ impl ChangedData {
             Data::Unsaved(phrase) if policy == UpdateBackup::All => return self.unsaved.extend([phrase]),
             Data::Unsaved(phrase) => return self.waived.extend([phrase]),
         };
-        for node in boards_with_files(draft, service, &name) {
+        let boards = boards_with_files(draft, service, &name);
+        if boards.is_empty() && policy != UpdateBackup::Nothing {
+            self.copies.extend(empty_copy(draft, &name));
+        }
+
+        for node in boards {
             let (copy, phrase) = (Copies::from([(name.clone(), node)]), format!("the volume {name}"));
             if policy == UpdateBackup::Nothing {
                 self.waived.insert(phrase);
@@ -134,6 +139,19 @@ impl ChangedData {
             }
         }
     }
+}
+
+/// The copy of a volume without files, if backups can save it. That copy counts as written while its program runs, so a list without it
+/// would change when the update stops the app.
+fn empty_copy(draft: &Draft<'_>, name: &str) -> Copies {
+    let copy = draft.local_volume(name).and_then(|volume| volume.home());
+    let empty = copy.filter(|copy| copy.contents == Contents::Empty && was_created(draft, name, &copy.node));
+
+    let copies: Copies = empty
+        .map(|copy| (name.to_owned(), copy.node.clone()))
+        .into_iter()
+        .collect();
+    check_saveable(draft, &copies).map_or_else(|_| Copies::new(), |()| copies.clone())
 }
 
 /// The boards on which a service finds files in a volume.
