@@ -187,10 +187,23 @@ impl<'a> Zone<'a> {
         if all.iter().map(|named| named.services.len()).sum::<usize>() < 2 {
             return;
         }
-        let Some(app) = self.networks().find_map(|(network, address)| {
+        let own = self.networks().find_map(|(network, address)| {
             let task = network.endpoints.iter().find(|one| one.address == address)?;
-            app_of(network.services.iter().find(|one| one.service == task.service)?)
-        }) else {
+            network.services.iter().find(|one| one.service == task.service)
+        });
+        let Some(own) = own else { return };
+
+        // A one-off container has no aliases, but its name begins as that of its service.
+        let is_prefix = |app: &&str| {
+            own.name
+                .strip_prefix(app)
+                .is_some_and(|rest| rest.starts_with(['_', '-']))
+        };
+        let apps = all
+            .iter()
+            .flat_map(|named| &named.services)
+            .filter_map(|service| app_of(service));
+        let Some(app) = app_of(own).or_else(|| apps.filter(is_prefix).max_by_key(|app| app.len())) else {
             return;
         };
 

@@ -350,6 +350,7 @@ fn a_task_without_networks_knows_itself_only() {
 fn a_name_of_the_task_s_own_app_wins() {
     for (web, own, other) in [
         ("notes_web", "notes_db", "wiki_db"),
+        ("notes_web-run-0a1b2c3d", "notes_db", "wiki_db"),
         ("my-notes-web-1", "my-notes-db-1", "my-db-1"),
     ] {
         for is_on_both in [false, true] {
