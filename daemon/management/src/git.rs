@@ -53,6 +53,7 @@ impl GitRepository {
         // The scheme, the host, the owner and the repository come first.
         views.retain(|(at, _)| page[..*at].matches('/').count() >= 4 && !page.ends_with(".git"));
         let Some(&(at, view)) = views.iter().min() else {
+            self.url.truncate(page.len());
             return;
         };
 
@@ -304,6 +305,7 @@ mod tests {
             ("home/src/branch/live/tree/x", "", ["home", "live", "tree/x"]),
             ("home/tree/try/new/shop", "try/new", ["home", "try/new", "shop"]),
             ("home/releases/tag/v2", "", ["home", "v2", ""]),
+            ("home?tab=readme-ov-file#top", "", ["home", "", ""]),
             ("tree/home.git", "main", ["tree/home.git", "main", ""]),
         ] {
             let mut place = GitRepository {

@@ -31,6 +31,7 @@ pub(super) fn decode(name: &[u8], code_page: u16) -> Result<String, Error> {
         936 => encoding_rs::GBK,
         949 => encoding_rs::EUC_KR,
         950 => encoding_rs::BIG5,
+        65001 => encoding_rs::UTF_8,
         _ => {
             let unknown = || {
                 Error::Invalid(format!(

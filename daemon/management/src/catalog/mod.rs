@@ -135,8 +135,8 @@ pub fn placeholder_in(value: &str) -> Option<&str> {
             .all(|letter| letter.is_ascii_alphabetic() || "_- ".contains(letter));
         let is_shouted =
             inner.len() > 1 && inner == inner.to_ascii_uppercase() && inner.starts_with(char::is_alphabetic);
-        (is_words && (is_shouted || inner.to_ascii_lowercase().starts_with("your")))
-            .then(|| &value[at..at + inner.len() + 2])
+        let is_phrase = inner.trim().contains(' ') || inner.to_ascii_lowercase().starts_with("your");
+        (is_words && (is_shouted || is_phrase)).then(|| &value[at..at + inner.len() + 2])
     })
 }
 

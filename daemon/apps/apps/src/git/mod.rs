@@ -128,7 +128,8 @@ async fn merged(
     let (newer, missing) = Box::pin(checkout.source(loader, app, &own)).await?;
     if let Some(path) = added.iter().find(|path| !missing.contains(*path)) {
         return Err(Error::Invalid(format!(
-            "the compose file does not name {path}, or the repository has that file"
+            "the compose file does not name {path}, or the repository has that file. Give the path as the compose file writes it, as in \
+             --add-file conf/secrets.env=FILE; the variables of .env come by --env"
         )));
     }
     added.extend(

@@ -24,9 +24,11 @@ pub fn set_in_environment(source: &mut Source, name: &str, value: &str) -> bool 
         return false;
     }
 
+    // Compose can't refer to a name such as `discovery.type`.
+    let variable = name.replace(['.', '-'], "_");
     let line = |(at, line): (usize, &&str)| {
         if is_entry(at) {
-            format!("{}{name}: ${{{name}}}\n", &line[..indent(line)])
+            format!("{}{name}: ${{{variable}}}\n", &line[..indent(line)])
         } else {
             format!("{line}\n")
         }
@@ -43,7 +45,7 @@ pub fn set_in_environment(source: &mut Source, name: &str, value: &str) -> bool 
     }
     source
         .variables
-        .insert(name.to_owned(), Value::guess(name, value.to_owned()));
+        .insert(variable, Value::guess(name, value.to_owned()));
     true
 }
 
