@@ -153,6 +153,7 @@ fn places(service: &Json, container: &Container, old: &OldProject) -> Vec<Place>
             add(format!("label {name}"), planned, text(actual));
         }
     }
+
     for (key, field) in [("image", "Image"), ("user", "User"), ("hostname", "Hostname")] {
         add(key.to_owned(), text(&service[key]), text(&config[field]));
     }
@@ -169,6 +170,7 @@ fn places(service: &Json, container: &Container, old: &OldProject) -> Vec<Place>
     {
         add(format!("command {at}"), text(planned), text(actual));
     }
+
     for port in items(&service["ports"]) {
         let target = format!("{}/{}", port["target"], text(&port["protocol"]));
         let binding = &container.details["HostConfig"]["PortBindings"][&target][0];
@@ -176,6 +178,7 @@ fn places(service: &Json, container: &Container, old: &OldProject) -> Vec<Place>
             add(format!("port {target}"), text(&port["published"]), actual);
         }
     }
+
     for mount in container.mounts().filter(|mount| mount["Type"] == "bind") {
         let Some(entry) = entry(service, mount) else {
             continue;

@@ -23,7 +23,7 @@ const OWN_TOKENS: [&str; 4] = ["ADMIN", "GATEWAY", "JWT", "SECRET"];
 const OF_DATABASES: [&str; 3] = ["POSTGRES_PASSWORD", "MARIADB_PASSWORD", "MYSQL_PASSWORD"];
 /// Endings of variables whose values are names, even if they equal a password.
 const OF_NAMES: [&str; 6] = ["DATABASE", "DB", "HOST", "ID", "NAME", "USER"];
-/// Words of variables that are about a password or key, and are none.
+/// Words in the names of variables that configure a password or key, rather than hold its value.
 const OF_SETTINGS: [&str; 12] = [
     "ALGORITHM",
     "DIR",
