@@ -92,4 +92,11 @@ impl Transport for RaftTransport {
             .await
             .map_err(|_| TransportError::Timeout)?
     }
+
+    async fn is_closed(&self, peer: &Member) -> bool {
+        match peer.address.parse() {
+            Ok(address) => rpc::probe(address).await == rpc::Probed::Refused,
+            Err(_) => false,
+        }
+    }
 }

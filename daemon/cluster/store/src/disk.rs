@@ -36,9 +36,9 @@ pub const JOURNAL: u32 = 3;
 /// The fact that names the journal's lap.
 const LAP: &str = "journal";
 
-/// Memory for pages of the file, in bytes. Entries are read again only for a manager that lags; redb would take as much as many boards
-/// have.
-const CACHE: usize = 8 << 20;
+/// Memory for pages of the file, in bytes. Entries are read again only for a manager that lags; the kernel caches the file anyway,
+/// and redb's cache would grow with the log.
+const CACHE: usize = 512 << 10;
 /// A file larger than this is compacted when it is opened if most of it is free, in bytes.
 const COMPACT_ABOVE: u64 = 32 << 20;
 

@@ -12,15 +12,20 @@
 //! ```
 //! A manager that is alone does not stand again and again: it would write to its card twice a second, for days perhaps. Nor does one that can't
 //! hear the leader of the others, because a firewall keeps them out.
+//!
+//! A leader whose daemon has ended is replaced without that wait: see [`closed_leader`].
 
+mod closed_leader;
 mod timer;
 
 use crate::codec;
 use crate::leader_contact::LeaderContact;
 use crate::options::Timing;
 use crate::runtime;
+use crate::store::Store;
 use crate::transport::{Transport, Verb};
 use crate::types::{Member, Metrics, Raft, Vote, is_majority};
+pub(crate) use closed_leader::replace_closed_leaders;
 use openraft::error::RaftError;
 use openraft::raft::{VoteRequest, VoteResponse};
 use std::collections::BTreeSet;
@@ -28,6 +33,7 @@ use std::sync::Arc;
 use std::time::Duration;
 pub(crate) use timer::LONGEST_ELECTION;
 use timer::{ASK_TIME, ELECTION_TIMEOUT, ElectionTimer};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
@@ -37,11 +43,11 @@ const UNHEARD_LEADER_INTERVAL: Duration = Duration::from_secs(5);
 /// Stands whenever it is time to, until Raft ends.
 pub(crate) async fn stand_when_due(
     raft: Raft,
+    mut metrics: watch::Receiver<Metrics>,
     transport: Arc<dyn Transport>,
     contact: LeaderContact,
     timing: Timing,
 ) {
-    let mut metrics = raft.metrics();
     let mut timer = ElectionTimer::new(timing, Instant::now());
     loop {
         let heard = contact.heard();
@@ -107,9 +113,36 @@ pub(crate) async fn stand_when_due(
     }
 }
 
-/// The vote that a manager knows, if it answers. The request is for the oldest vote there is, which no manager grants.
-async fn vote_of(transport: &Arc<dyn Transport>, peer: &Member) -> Option<Vote> {
-    let question = codec::encode(&VoteRequest::new(Vote::default(), None)).ok()?;
+/// Answers a candidate, or the [`question`].
+pub(crate) async fn vote(
+    store: &Store,
+    request: VoteRequest<u64>,
+) -> Result<VoteResponse<u64>, RaftError<u64>> {
+    let (raft, contact) = (&store.raft, &store.leader_contact);
+    let transferring = *store.transferring.borrow();
+    let known = raft.with_raft_state(|state| (*state.vote_ref(), state.vote_last_modified()));
+    let (vote, renewed) = known.await?;
+    let has_lease = vote.committed
+        && renewed.is_some_and(|at| at.elapsed() <= store.timing.election.1)
+        && contact.heard().closed != Some(vote);
+
+    let mut response = raft.vote(if has_lease { question() } else { request }).await?;
+    if response.vote_granted {
+        contact.note_vote(response.vote);
+    }
+    // Managers don't campaign while they hear of a leader, but one of them has to during a transfer, and once that leader has ended.
+    response.vote.committed &= !transferring && contact.heard().closed != Some(response.vote);
+    Ok(response)
+}
+
+/// A request for the oldest vote there is. No manager grants it, so it only asks for the vote and the log that a manager has.
+fn question() -> VoteRequest<u64> {
+    VoteRequest::new(Vote::default(), None)
+}
+
+/// A manager's answer to the [`question`].
+async fn ask(transport: &Arc<dyn Transport>, peer: &Member) -> Option<VoteResponse<u64>> {
+    let question = codec::encode(&question()).ok()?;
     let (transport, peer) = (transport.clone(), peer.clone());
     let answer = runtime::spawn(async move {
         transport
@@ -118,13 +151,13 @@ async fn vote_of(transport: &Arc<dyn Transport>, peer: &Member) -> Option<Vote> 
     });
     let answer = answer.await.ok()?.ok()?;
     let answer: Result<VoteResponse<u64>, RaftError<u64>> = codec::decode(&answer).ok()?;
-    Some(answer.ok()?.vote)
+    answer.ok()
 }
 
 /// True if a manager answers, and leads.
 async fn leads(transport: &Arc<dyn Transport>, peer: &Member) -> bool {
-    let vote = vote_of(transport, peer).await;
-    vote.is_some_and(|vote| is_of_leader(&vote, peer.id))
+    let answer = ask(transport, peer).await;
+    answer.is_some_and(|answer| is_of_leader(&answer.vote, peer.id))
 }
 
 /// True if the manager that knows this vote leads.
@@ -133,15 +166,18 @@ fn is_of_leader(vote: &Vote, id: u64) -> bool {
 }
 
 /// Asks the other managers, each of which may answer with the vote that it knows.
-fn ask_others(transport: &Arc<dyn Transport>, metrics: &Metrics) -> JoinSet<Option<(u64, Vote)>> {
+fn ask_others(
+    transport: &Arc<dyn Transport>,
+    metrics: &Metrics,
+) -> JoinSet<Option<(u64, VoteResponse<u64>)>> {
     let mut asked = JoinSet::new();
     let others = metrics.membership_config.voter_ids();
     for peer in others.filter_map(|id| Member::of(metrics, id)) {
         if peer.id != metrics.id {
             let transport = transport.clone();
             asked.spawn(async move {
-                let vote = vote_of(&transport, &peer).await;
-                vote.map(|vote| (peer.id, vote))
+                let answer = ask(&transport, &peer).await;
+                answer.map(|answer| (peer.id, answer))
             });
         }
     }
@@ -165,8 +201,8 @@ async fn majority_answers(transport: &Arc<dyn Transport>, metrics: &Metrics) -> 
 pub(crate) async fn is_led(transport: &Arc<dyn Transport>, metrics: &Metrics) -> bool {
     let mut asked = ask_others(transport, metrics);
     while let Some(answer) = asked.join_next().await {
-        if let Ok(Some((id, vote))) = answer
-            && is_of_leader(&vote, id)
+        if let Ok(Some((id, answer))) = answer
+            && is_of_leader(&answer.vote, id)
         {
             return true;
         }

@@ -26,15 +26,15 @@ const REPLACED_AFTER: Duration = MAX_SILENCE.saturating_add(LONGEST_ELECTION);
 /// to elect another leader. `replaced`: set once they have heard nothing from this one for so long that they have elected another, if they can.
 pub(crate) async fn bridge_pauses(
     raft: Raft,
+    mut metrics: watch::Receiver<Metrics>,
     transport: Arc<dyn Transport>,
     transferring: watch::Receiver<bool>,
     replaced: Arc<AtomicBool>,
     interval: Duration,
 ) {
-    let mut metrics = raft.metrics();
     loop {
-        let leads = |metrics: &Metrics| metrics.state.is_leader() || metrics.running_state.is_err();
-        let closed = metrics.wait_for(leads).await.is_err();
+        let is_due = |metrics: &Metrics| leads_others(metrics) || metrics.running_state.is_err();
+        let closed = metrics.wait_for(is_due).await.is_err();
         if closed || metrics.borrow().running_state.is_err() {
             return;
         }
@@ -51,6 +51,11 @@ pub(crate) async fn bridge_pauses(
         }
         replaced.store(false, Relaxed);
     }
+}
+
+/// True if this manager leads, and is not the only one with a vote.
+fn leads_others(metrics: &Metrics) -> bool {
+    metrics.state.is_leader() && metrics.membership_config.voter_ids().any(|id| id != metrics.id)
 }
 
 /// True if the managers are a majority without this one.

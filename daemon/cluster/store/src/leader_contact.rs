@@ -3,6 +3,7 @@
 use crate::types::Vote;
 use parking_lot::Mutex;
 use std::sync::Arc;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// The last signs of a leader.
@@ -14,37 +15,63 @@ pub(crate) struct Heard {
     pub sender: Option<u64>,
     /// The last vote that this manager gave to another.
     pub voted: Option<Vote>,
+    /// The vote of a leader whose port was found closed, until a leader speaks again.
+    pub closed: Option<Vote>,
 }
 
 /// Keeps them. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct LeaderContact(Arc<Mutex<Heard>>);
+pub(crate) struct LeaderContact {
+    heard: Arc<Mutex<Heard>>,
+    doubts: Arc<Notify>,
+}
 
 impl LeaderContact {
     pub fn new() -> Self {
-        Self(Arc::new(Mutex::new(Heard {
+        let heard = Heard {
             leader: Instant::now(),
             sender: None,
             voted: None,
-        })))
+            closed: None,
+        };
+        Self {
+            heard: Arc::new(Mutex::new(heard)),
+            doubts: Arc::default(),
+        }
     }
 
     /// A leader spoke.
     pub fn note(&self) {
-        self.0.lock().leader = Instant::now();
+        let mut heard = self.heard.lock();
+        (heard.leader, heard.closed) = (Instant::now(), None);
+    }
+
+    /// The port of the leader with this vote is closed.
+    pub fn note_closed(&self, vote: Vote) {
+        self.heard.lock().closed = Some(vote);
+    }
+
+    /// The leader's daemon may have ended.
+    pub fn doubt(&self) {
+        self.doubts.notify_one();
+    }
+
+    /// Waits for a doubt, or returns at once if one was raised since the last call.
+    pub async fn doubted(&self) {
+        self.doubts.notified().await;
     }
 
     /// The leader that spoke has this vote.
     pub fn note_sender(&self, vote: &Vote) {
-        self.0.lock().sender = vote.leader_id().voted_for();
+        self.heard.lock().sender = vote.leader_id().voted_for();
     }
 
     /// This manager voted for another.
     pub fn note_vote(&self, vote: Vote) {
-        self.0.lock().voted = Some(vote);
+        self.heard.lock().voted = Some(vote);
     }
 
     pub fn heard(&self) -> Heard {
-        *self.0.lock()
+        *self.heard.lock()
     }
 }

@@ -23,6 +23,7 @@ mod leader_contact;
 mod link;
 mod log;
 mod membership;
+mod metrics;
 mod network;
 mod open;
 mod options;

@@ -3,14 +3,14 @@
 mod unsent;
 
 use crate::codec;
-use crate::elections::LONGEST_ELECTION;
+use crate::elections::{self, LONGEST_ELECTION};
 use crate::error::{HandleError, TransportError};
-use crate::leader_contact::LeaderContact;
 use crate::link::{LastContacts, Link};
 use crate::runtime::{MAX_MESSAGE, answer_timeout};
-use crate::snapshot::{self, Piece, Receiver};
+use crate::snapshot::{self, Piece};
+use crate::store::Store;
 use crate::transport::{Transport, Verb};
-use crate::types::{ManagerNode, Member, Raft, Snapshot, Types, Vote};
+use crate::types::{ManagerNode, Member, Snapshot, Types, Vote};
 use bytes::Bytes;
 use openraft::OptionalSend;
 use openraft::error::{
@@ -235,15 +235,9 @@ impl RaftNetwork<Types> for Link {
     }
 }
 
-/// Handles a message from another manager and gives the answer's bytes. `transferring`: true while this manager gives its lead to another.
-pub(crate) async fn handle(
-    raft: &Raft,
-    snapshots: &Receiver,
-    contact: &LeaderContact,
-    transferring: bool,
-    verb: Verb,
-    body: Bytes,
-) -> Result<Bytes, HandleError> {
+/// Handles a message from another manager and gives the answer's bytes.
+pub(crate) async fn handle(store: &Store, verb: Verb, body: Bytes) -> Result<Bytes, HandleError> {
+    let (raft, snapshots, contact) = (&store.raft, &store.snapshots, &store.leader_contact);
     let malformed = |error: codec::Unreadable| HandleError::Malformed(error.to_string());
     match verb {
         Verb::Append => {
@@ -254,17 +248,7 @@ pub(crate) async fn handle(
             }
             answer(&raft.append_entries(request).await)
         }
-        Verb::Vote => {
-            let mut voted = raft.vote(codec::decode(&body).map_err(malformed)?).await;
-            if let Ok(response) = &mut voted {
-                if response.vote_granted {
-                    contact.note_vote(response.vote);
-                }
-                // Managers don't campaign while their leader claims leadership, but during a transfer one of them has to.
-                response.vote.committed &= !transferring;
-            }
-            answer(&voted)
-        }
+        Verb::Vote => answer(&elections::vote(store, codec::decode(&body).map_err(malformed)?).await),
         Verb::Piece => {
             let piece = Piece::decode(body).map_err(malformed)?;
             answer(&snapshots.receive(raft, piece).await?)

@@ -8,6 +8,7 @@ use crate::heartbeats;
 use crate::leader_contact::LeaderContact;
 use crate::link::LastContacts;
 use crate::log::Log;
+use crate::metrics;
 use crate::network::Network;
 use crate::options::{Options, raft_config};
 use crate::removed::Removed;
@@ -88,41 +89,52 @@ impl Store {
             last_contacts: last_contacts.clone(),
             transferring: transferring.subscribe(),
         };
-        let config = raft_config(&timing)
-            .validate()
-            .map_err(|error| OpenError::Settings(error.to_string()))?;
+        let config = raft_config(&timing).map_err(OpenError::Settings)?;
         let raft = Raft::new(me.id, Arc::new(config), network, log, state_machine)
             .await
             .map_err(|error| OpenError::Raft(error.to_string()))?;
+
+        let metrics = metrics::without_ticks(&raft);
         tokio::spawn(elections::stand_when_due(
             raft.clone(),
+            metrics.clone(),
             transport.clone(),
             leader_contact.clone(),
             timing,
         ));
+        tokio::spawn(elections::replace_closed_leaders(
+            raft.clone(),
+            metrics.clone(),
+            transport.clone(),
+            leader_contact.clone(),
+        ));
         let replaced = Arc::new(AtomicBool::new(false));
         runtime::spawn(heartbeats::bridge_pauses(
             raft.clone(),
+            metrics.clone(),
             transport,
             transferring.subscribe(),
             replaced.clone(),
             timing.heartbeat,
         ));
         let (sender, status) = watch::channel(RaftStatus::default());
-        tokio::spawn(status::follow(raft.clone(), last_contacts, replaced, sender));
+        runtime::spawn(status::follow(raft.clone(), last_contacts, replaced, sender));
         tokio::spawn(snapshot::take_when_due(
             raft.clone(),
+            metrics.clone(),
             views.clone(),
             timing.snapshot_every,
         ));
         tokio::spawn(snapshot::limit_log(
             raft.clone(),
+            metrics.clone(),
             log_bytes,
             snapshot_bytes,
             timing.log_bytes,
         ));
         Ok(Self {
             raft,
+            metrics,
             me,
             timing,
             views,

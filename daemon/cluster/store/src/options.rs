@@ -15,7 +15,7 @@ pub struct Timing {
     /// Between two heartbeats.
     pub heartbeat: Duration,
     /// A follower stands for election some time in this range after the leader's lease ran out, unless the leader answers (`elections`). The
-    /// lease is as long as the range's end, and begins anew whenever the leader is heard (openraft's rule).
+    /// lease is as long as the range's end, and begins anew whenever the leader is heard. Until it ends, the follower grants no vote.
     pub election: (Duration, Duration),
     /// The time that a commit or a read waits for a majority.
     pub commit_timeout: Duration,
@@ -74,9 +74,9 @@ impl Options {
 }
 
 /// openraft's settings.
-pub(crate) fn raft_config(timing: &Timing) -> Config {
+pub(crate) fn raft_config(timing: &Timing) -> Result<Config, String> {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    Config {
+    let config = Config {
         cluster_name: "bramble".to_owned(),
         heartbeat_interval: millis(timing.heartbeat),
         election_timeout_min: millis(timing.election.0),
@@ -88,5 +88,12 @@ pub(crate) fn raft_config(timing: &Timing) -> Config {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: timing.keep_entries,
         ..Config::default()
-    }
+    };
+
+    // Without openraft's timer, these two are only its lease, which can't end early. `elections::vote` keeps the lease instead.
+    Ok(Config {
+        election_timeout_min: 1,
+        election_timeout_max: 2,
+        ..config.validate().map_err(|error| error.to_string())?
+    })
 }

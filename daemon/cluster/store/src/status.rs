@@ -75,9 +75,10 @@ pub(crate) async fn follow(
             *known = now;
             news
         });
+        let leads_others = caught_up_at.is_some() && metrics.borrow().membership_config.nodes().count() > 1;
         tokio::select! {
             changed = metrics.changed() => if changed.is_err() { break },
-            () = tokio::time::sleep(CHECK_INTERVAL), if caught_up_at.is_some() => {}
+            () = tokio::time::sleep(CHECK_INTERVAL), if leads_others => {}
         }
         if metrics.borrow().running_state.is_err() {
             break;

@@ -9,7 +9,7 @@ use crate::snapshot::Receiver;
 use crate::status::{MemberInfo, RaftStatus};
 use crate::transport::Verb;
 use crate::turns::Turns;
-use crate::types::{ManagerNode, Member, Raft};
+use crate::types::{ManagerNode, Member, Metrics, Raft};
 use bytes::Bytes;
 use model::{DiskFault, NodeId};
 use openraft::RaftMetrics;
@@ -42,6 +42,7 @@ pub struct UnansweredCommits {
 #[derive(Clone)]
 pub struct Store {
     pub(crate) raft: Raft,
+    pub(crate) metrics: watch::Receiver<Metrics>,
     pub(crate) me: Member,
     pub(crate) timing: Timing,
     pub(crate) views: watch::Receiver<View>,
@@ -108,7 +109,7 @@ impl Store {
             // The disk's failure is why Raft ended.
             biased;
             Some(fault) = disk => fault,
-            Some(why) = ended(self.raft.metrics()) => {
+            Some(why) = ended(self.metrics.clone()) => {
                 tracing::error!(why, "the store has stopped working");
                 DiskFault::Failing(why)
             }
@@ -129,9 +130,12 @@ impl Store {
         if verb == Verb::Append {
             self.leader_contact.note();
         }
-        let transferring = *self.transferring.borrow();
-        let (snapshots, contact) = (&self.snapshots, &self.leader_contact);
-        network::handle(&self.raft, snapshots, contact, transferring, verb, body).await
+        network::handle(self, verb, body).await
+    }
+
+    /// Has this manager find out now whether its leader's daemon has ended, as a connection to the leader was closed.
+    pub fn doubt_leader(&self) {
+        self.leader_contact.doubt();
     }
 
     /// The leader. If there is none, but this manager was opened or heard a leader a moment ago, others may be electing the next one: then

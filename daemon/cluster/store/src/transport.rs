@@ -46,4 +46,9 @@ pub trait Transport: Send + Sync + 'static {
         body: Bytes,
         timeout: Duration,
     ) -> Result<Bytes, TransportError>;
+
+    /// True if the peer's kernel refuses connections to it: its daemon has ended. False in every doubt.
+    async fn is_closed(&self, _peer: &Member) -> bool {
+        false
+    }
 }

@@ -1,20 +1,25 @@
 //! The times of snapshots: as often as the cluster's settings say, which may change while the store is open.
 
-use crate::types::{LogId, ManagerNode, Raft};
+use crate::types::{LogId, ManagerNode, Metrics, Raft};
 use openraft::RaftMetrics;
 use state::View;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// After a snapshot that could not be written: each try writes to a card that may be full.
 const RETRY_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Takes snapshots until Raft ends. `usual` counts where the cluster says nothing.
-pub(crate) async fn take_when_due(raft: Raft, mut views: watch::Receiver<View>, usual: u64) {
-    let (mut metrics, mut last_try) = (raft.metrics(), None);
+pub(crate) async fn take_when_due(
+    raft: Raft,
+    mut metrics: watch::Receiver<Metrics>,
+    mut views: watch::Receiver<View>,
+    usual: u64,
+) {
+    let mut last_try = None;
     loop {
         let every = every(&views.borrow_and_update(), usual);
         let (due, snapshot, ended) = {
@@ -39,6 +44,7 @@ pub(crate) async fn take_when_due(raft: Raft, mut views: watch::Receiver<View>, 
         let changed = tokio::select! {
             changed = metrics.changed() => changed,
             changed = views.changed() => changed,
+            () = sleep(RETRY_INTERVAL), if due => Ok(()),
         };
         if changed.is_err() {
             return;
@@ -50,11 +56,11 @@ pub(crate) async fn take_when_due(raft: Raft, mut views: watch::Receiver<View>, 
 /// the card long before there are enough of them for a snapshot. Followers that lag get the snapshot.
 pub(crate) async fn limit_log(
     raft: Raft,
+    mut metrics: watch::Receiver<Metrics>,
     log_bytes: Arc<AtomicU64>,
     snapshot_bytes: Arc<AtomicU64>,
     usual: u64,
 ) {
-    let mut metrics = raft.metrics();
     loop {
         let (before, wanted) = {
             let metrics = metrics.borrow();

@@ -56,6 +56,8 @@ impl Seal for BreakableSeal {
 pub struct TestCluster {
     pub stores: Arc<Mutex<HashMap<u64, Store>>>,
     pub cut: Arc<Mutex<HashSet<u64>>>,
+    /// Pairs of a manager, and another whose port it finds closed.
+    pub refused: Arc<Mutex<HashSet<(u64, u64)>>>,
     /// Managers whose disks can't be written.
     pub broken: Arc<Mutex<HashSet<u64>>>,
     /// Managers whose disks take no write for now.
@@ -108,6 +110,14 @@ impl Transport for TestTransport {
             .await
             .map_err(|_| TransportError::Timeout)?;
         answer.map_err(|error| TransportError::Unreachable(error.to_string()))
+    }
+
+    async fn is_closed(&self, peer: &Member) -> bool {
+        self.cluster
+            .refused
+            .lock()
+            .unwrap()
+            .contains(&(self.from, peer.id))
     }
 }
 

@@ -4,8 +4,10 @@ use super::cluster::{
     TIMEOUT, TestCluster, TestTransport, create_service, impatient, leader, one_leader, peer,
     wait_for_service,
 };
-use crate::elections::is_led;
+use crate::elections::{is_led, vote};
+use crate::types::Vote;
 use crate::{CommitError, Timing, Transport};
+use openraft::raft::VoteRequest;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
@@ -23,6 +25,58 @@ async fn another_leads_when_the_leader_is_gone() {
     assert_eq!(next.last_followed(), Some("n1".into()));
     assert!(next.read().await.unwrap().service(&"before".into()).is_some());
     next.commit(create_service("after")).await.unwrap();
+}
+
+/// No timer runs out in this test, and each lease outlasts it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_whose_daemon_has_ended_is_replaced_without_a_timeout() {
+    for behind in [2, 3] {
+        let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
+        let [first, second, third] = cluster.three_with(dir.path(), one_leader()).await;
+        first.commit(create_service("known")).await.unwrap();
+        for store in [&second, &third] {
+            wait_for_service(store, "known").await;
+        }
+        cluster.cut.lock().unwrap().insert(behind);
+        first.commit(create_service("last")).await.unwrap();
+        *cluster.cut.lock().unwrap() = [1].into();
+
+        cluster.refused.lock().unwrap().extend([(2, 1), (3, 1)]);
+        let others = [&second, &third];
+        let doubting = async {
+            loop {
+                others.iter().for_each(|store| store.doubt_leader());
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        };
+        let next = tokio::select! {
+            next = leader(&others) => others[next],
+            never = doubting => never,
+        };
+        assert_ne!(next.me().id, behind);
+        assert!(next.read().await.unwrap().service(&"last".into()).is_some());
+    }
+}
+
+/// As for a candidate behind a firewall that rejects its connections to the leader.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_grants_no_vote_until_it_has_found_its_leader_closed_itself() {
+    let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
+    let [first, second, _third] = cluster.three_with(dir.path(), one_leader()).await;
+    cluster.cut.lock().unwrap().insert(1);
+    let known = first.raft.metrics().borrow().clone();
+    let request = VoteRequest::new(Vote::new(known.current_term + 1, 3), known.last_applied);
+    let is_granted = async || vote(&second, request.clone()).await.unwrap().vote_granted;
+    assert!(!is_granted().await);
+
+    cluster.refused.lock().unwrap().insert((2, 1));
+    second.doubt_leader();
+    let granted = async {
+        while !is_granted().await {
+            tokio::task::yield_now().await;
+        }
+    };
+    timeout(TIMEOUT, granted).await.in_time();
 }
 
 /// Their cards take a second and a half for a vote.
