@@ -33,6 +33,9 @@ pub trait Uplink: Send + Sync + 'static {
 
     /// Ends when there are other addresses to look for managers at than those where it was done last.
     async fn news(&self);
+
+    /// Tells that a session, or an attempt at one, has ended.
+    fn lost(&self) {}
 }
 
 /// The reason why the agent came to an end by itself.
@@ -80,6 +83,7 @@ async fn reconnect(
             },
             Err(error) => Status::unavailable(error),
         };
+        uplink.lost();
         worker.state.networks.lose_leader();
         let trouble = Some(ended.message().to_owned());
         session_state.send_if_modified(|state| {
@@ -115,12 +119,25 @@ async fn reconnect(
             backoff.reset();
         }
         // Jitter: all nodes lose their session at once when the leader goes.
-        let waiting = tokio::time::sleep(backoff.advance().mul_f64(rand::rng().random_range(0.5..1.0)));
+        let delay = backoff.advance().mul_f64(rand::rng().random_range(0.5..1.0));
+        let spread = match *address.borrow() == called_from {
+            true => spread(&session_state.borrow()).mul_f64(rand::rng().random()),
+            false => Duration::ZERO,
+        };
+        let waiting = tokio::time::sleep(delay + spread);
         tokio::select! {
             () = waiting => {}
             Ok(()) = address.changed() => backoff.reset(),
             ((), ()) = async { tokio::join!(continue_soon(), uplink.news()) } => {}
         }
+    }
+}
+
+/// A leader that no manager's node reaches steps down, so managers never wait for their turn.
+fn spread(state: &SessionState) -> Duration {
+    match state.role.is_some_and(|role| role.manager) {
+        true => Duration::ZERO,
+        false => state.pace.spread(),
     }
 }
 

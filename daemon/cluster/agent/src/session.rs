@@ -79,6 +79,7 @@ pub(crate) async fn session(
         files: BTreeSet::new(),
         network_map: None,
         partial: PartialMessage::default(),
+        is_own: false,
         leader_heartbeat,
         heartbeat_period,
         witness: witness::Witness::default(),
@@ -158,7 +159,9 @@ struct Session<'a> {
     network_map: Option<Arc<NetworkMap>>,
     /// Parts of a message that is not complete yet.
     partial: PartialMessage,
-    /// The time of the leader's last heartbeat.
+    /// True if this board leads.
+    is_own: bool,
+    /// The time of the leader's last heartbeat, if the leader is another board.
     leader_heartbeat: watch::Sender<Option<Instant>>,
     /// Between two heartbeats of this node.
     heartbeat_period: watch::Sender<Duration>,
@@ -250,13 +253,17 @@ impl Session<'_> {
                 }
                 let period = Duration::from_millis(u64::from(welcome.heartbeat_ms).clamp(100, 600_000));
                 // The routing mesh needs to detect dead nodes quickly, however long the leader's period is.
+                let pace = if welcome.is_own { Pace::SLOW } else { pace };
                 self.heartbeat_period.send_replace(period.min(pace.heartbeat()));
+                self.is_own = welcome.is_own;
                 tracing::info!("session with the leader established");
                 self.session_state
                     .send_modify(|state| (state.connected, state.trouble) = (true, None));
             }
             from_leader::Message::LeaderHeartbeat(leader_heartbeat) => {
-                self.leader_heartbeat.send_replace(Some(Instant::now()));
+                if !self.is_own {
+                    self.leader_heartbeat.send_replace(Some(Instant::now()));
+                }
                 let ahead = leader_heartbeat.ahead_ms;
                 self.me
                     .clock_ahead

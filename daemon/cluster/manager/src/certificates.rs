@@ -97,7 +97,7 @@ async fn take_step(
         .wake_at
         .map(|at| Duration::try_from(at.duration_since(now)).unwrap_or_default());
     work.start(plan);
-    crate::pace::rest(worked, REST).await;
+    crate::pace::Rest::after(worked, REST).finish().await;
     Ok(pause.map(|pause| pause.min(MAX_SLEEP)))
 }
 

@@ -3,6 +3,7 @@
 //! It holds no policy: `plan` decides. The leader's loops end together, when another manager leads or the store is closed.
 
 use crate::ManagerContext;
+use crate::pace::Rest;
 use crate::planner::Planner;
 use crate::propose::{NextPlan, Outcome, Proposer};
 use model::NodeState;
@@ -147,11 +148,12 @@ async fn expire(manager: &ManagerContext) {
         let begun = Instant::now();
         let next = manager.reported.expire();
         // Each look goes through all nodes, and every status of a task causes one.
-        crate::pace::rest(begun.elapsed(), 20).await;
+        let rest = Rest::after(begun.elapsed(), 20);
         tokio::select! {
             () = tokio::time::sleep_until(next) => {}
             changed = reports.changed() => if changed.is_err() { return },
         }
+        rest.finish().await;
     }
 }
 

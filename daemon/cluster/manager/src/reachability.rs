@@ -19,9 +19,9 @@ use state::View;
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::{Instant, sleep_until};
 
-/// Time between two looks for silent nodes.
+/// The least time between two looks for silent nodes.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// Time until a silent node that has answered is probed again: a daemon that hangs does not take its callers in, and the kernel
 /// answers only for as many as may wait for that.
@@ -36,20 +36,33 @@ type RecentProbes = HashMap<NodeId, (Instant, Probed)>;
 
 /// Probes nodes for as long as this node leads.
 pub(crate) async fn watch(manager: &ManagerContext) {
-    let mut rounds = tokio::time::interval(CHECK_INTERVAL);
-    rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut views, mut reports) = (manager.store.watch(), manager.reported.changes());
+    let (mut earliest, mut next) = (Instant::now(), Some(Instant::now()));
     let mut results = RecentProbes::new();
     let (mut probes, mut probing) = (FuturesUnordered::new(), HashSet::new());
     loop {
+        let round = async {
+            tokio::select! {
+                () = sleep_until(next.unwrap_or(earliest)), if next.is_some() => {}
+                Ok(()) = views.changed() => {}
+                Ok(()) = reports.changed() => {}
+                else => std::future::pending().await,
+            }
+            if Instant::now() < earliest {
+                sleep_until(earliest).await;
+            }
+        };
         tokio::select! {
             Some((id, probed)) = probes.next() => {
                 probing.remove(&id);
                 results.insert(id, (Instant::now(), probed));
                 continue;
             }
-            _ = rounds.tick() => {}
+            () = round => {}
         }
-        let view = manager.store.view();
+
+        reports.mark_unchanged();
+        let view = views.borrow_and_update().clone();
         results.retain(|_, (at, _)| at.elapsed() < TRIAL_INTERVAL);
         let due = due_for_probe(&manager.reported, &view, &results);
         // This board is there, whatever becomes of its own session.
@@ -61,6 +74,14 @@ pub(crate) async fn watch(manager: &ManagerContext) {
                 probes.push(examine(manager, id, address));
             }
         }
+
+        earliest = Instant::now() + CHECK_INTERVAL;
+        next = match probing.is_empty() && results.is_empty() {
+            true => manager
+                .reported
+                .next_silence(&view, session_pace(&view).silence()),
+            false => Some(earliest),
+        };
     }
 }
 

@@ -83,13 +83,14 @@ pub(crate) async fn reconcile(manager: &ManagerContext) {
         last_error.clear();
         drop(view);
         // Each look goes through all nodes, and managers seldom change.
-        crate::pace::rest(begun.elapsed(), 50).await;
+        let rest = crate::pace::Rest::after(begun.elapsed(), 50);
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return },
             changed = reports.changed() => if changed.is_err() { return },
             changed = status.changed() => if changed.is_err() { return },
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
         }
+        rest.finish().await;
     }
 }
 

@@ -60,7 +60,12 @@ fn decide(condition: Condition) -> Option<&'static str> {
 /// Watches over this manager while it leads.
 pub(crate) async fn watch(manager: &ManagerContext) {
     let mut unreached_since: Option<Instant> = None;
+    let mut status = manager.store.status();
     loop {
+        // The only manager has no successor.
+        if status.wait_for(|status| status.members.len() > 1).await.is_err() {
+            return;
+        }
         tokio::time::sleep(CHECK_INTERVAL).await;
         unreached_since = is_unreached(manager).then(|| unreached_since.unwrap_or_else(Instant::now));
         let unreached = unreached_since.map_or(Duration::ZERO, |since| since.elapsed());

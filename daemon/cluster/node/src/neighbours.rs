@@ -1,7 +1,7 @@
 //! Announces the node's state whenever that changes, by mDNS and to the [`survey`], and reads what other boards announce.
 
 use crate::cluster_name;
-use crate::node::{Node, set, subscribe};
+use crate::node::{Node, changed, set, subscribe};
 use crate::route_names;
 use crate::status::LocalNodeState;
 use crate::survey::{self, Own};
@@ -14,8 +14,10 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// Between two looks at what is announced.
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Between two looks at what is announced, for the inputs that tell of no change.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// Changes of the store and of the session are gathered for so long.
+const BATCH_DELAY: Duration = Duration::from_secs(1);
 /// Conditions that are announced: they explain why a board is not in its cluster, or were found when it started. Anybody on the LAN can read them.
 const ANNOUNCED: [ConditionKind; 6] = [
     ConditionKind::OtherCluster,
@@ -62,6 +64,7 @@ async fn announce(
     }
     let (mut reached, mut floating) = (node.own.reached.clone(), node.floating.subscribe());
     while !shutdown.is_cancelled() {
+        let cluster_changed = cluster_changed(node);
         let (addresses, shown) = (reached.borrow_and_update().clone(), *page.borrow_and_update());
         let announcement = announcement(node, *adoption.borrow_and_update());
         let own = Own {
@@ -90,10 +93,34 @@ async fn announce(
             Ok(()) = page.changed() => {}
             Ok(()) = adoption.changed() => {}
             Ok(()) = floating.changed() => {}
+            () = cluster_changed => {}
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
         }
     }
     discovery.close().await;
+}
+
+/// Ends a moment after the session, or a manager's store or leader, differs from now.
+fn cluster_changed(node: &Node) -> impl Future<Output = ()> + use<> {
+    let mut session = subscribe(&node.session_state);
+    session.mark_unchanged();
+    let mut store = node.store().map(|store| (store.watch(), store.status()));
+    if let Some((views, status)) = &mut store {
+        views.mark_unchanged();
+        status.mark_unchanged();
+    }
+
+    async move {
+        match &mut store {
+            Some((views, status)) => tokio::select! {
+                () = changed(&mut session) => {}
+                () = changed(views) => {}
+                () = changed(status) => {}
+            },
+            None => changed(&mut session).await,
+        }
+        tokio::time::sleep(BATCH_DELAY).await;
+    }
 }
 
 fn is_seeking(node: &Node) -> bool {

@@ -38,6 +38,7 @@ impl agent::Uplink for Uplink {
         let me = node.id();
         // Others may know of the leader what this board's store does not yet; of itself nobody knows more.
         if let Some(leader) = places.leader.filter(|leader| hint.is_none() || *leader == me) {
+            let pace = if leader == me { Pace::SLOW } else { pace };
             tokio::select! {
                 dialed = self.dial(&places.at, Expected::Node(leader), pace) => if let Ok(channel) = dialed {
                     return Ok(channel);
@@ -79,6 +80,12 @@ impl agent::Uplink for Uplink {
         tokio::select! {
             () = self.another_leads() => {}
             () = self.removed() => {}
+        }
+    }
+
+    fn lost(&self) {
+        if let Some(store) = self.node.store() {
+            store.doubt_leader();
         }
     }
 

@@ -17,11 +17,11 @@ const CONNECTION_ATTEMPT_DELAY: Duration = Duration::from_millis(200);
 pub struct Dialer {
     /// Judges certificates.
     pub clock: pki::Clock,
-    /// For a connection and its handshake.
+    /// For a connection and its handshake, at the usual pace.
     pub timeout: Duration,
     /// The addresses that this board has.
     pub own: OwnAddresses,
-    /// Of the pings by which a connection notices a silent peer.
+    /// Of the attempts, and of the pings by which a connection notices a silent peer.
     pub pace: Pace,
 }
 
@@ -47,7 +47,7 @@ impl Dialer {
                     Some(self.own.clone()),
                     self.pace,
                 ));
-                dialing.push(within(self.timeout, address, connecting));
+                dialing.push(within(self.pace.scale(self.timeout), address, connecting));
             }
             tokio::select! {
                 outcome = dialing.next() => match outcome {
@@ -55,7 +55,7 @@ impl Dialer {
                     Some(Err(error)) => drop(failed.get_or_insert(error)),
                     None => return Err(failed.unwrap_or(DialError::NoAddress)),
                 },
-                () = tokio::time::sleep(CONNECTION_ATTEMPT_DELAY), if waiting.len() > 0 => {}
+                () = tokio::time::sleep(self.pace.scale(CONNECTION_ATTEMPT_DELAY)), if waiting.len() > 0 => {}
             }
         }
     }

@@ -16,6 +16,9 @@ pub struct Pace {
 }
 
 impl Pace {
+    /// The pace of large clusters, and of a leader's session with its own board, which can't be lost without the leader.
+    pub const SLOW: Self = Self { is_slow: true };
+
     /// The pace of a cluster of so many nodes.
     pub fn of_cluster(nodes: usize) -> Self {
         Self {
@@ -31,6 +34,16 @@ impl Pace {
     /// [`SILENCE`] at this pace.
     pub fn silence(self) -> Duration {
         self.scale(SILENCE)
+    }
+
+    /// The time over which workers spread their attempts to reconnect. The handshakes of thousands at once would time out, and
+    /// crowd out the managers' election. With the time since its last heartbeat, a worker stays within its three periods.
+    pub fn spread(self) -> Duration {
+        if self.is_slow {
+            2 * self.heartbeat()
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// A time of the usual pace at this one.

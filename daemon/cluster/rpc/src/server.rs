@@ -234,6 +234,8 @@ async fn accept(mut listeners: Listeners, tls: watch::Receiver<Arc<rustls::Serve
                 Err(error) => tracing::debug!(%address, %error, "handshake failed"),
             }
         });
+        // A burst waits in the kernel's queue while the processors are busy. Otherwise its last handshakes would evict its first.
+        tokio::task::yield_now().await;
     }
 }
 

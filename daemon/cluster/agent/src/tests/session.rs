@@ -313,7 +313,7 @@ async fn assignments_of_a_leader_whose_protocol_is_too_far_away_are_not_taken() 
         let welcome = from_leader::Message::Welcome(Welcome {
             heartbeat_ms: 1_000,
             protocol,
-            is_slow: false,
+            ..Welcome::default()
         });
         let leader = Leader::sending(vec![welcome, all_tasks(Vec::new())]);
         let (channel, serving) = leader.serve().await;
@@ -405,6 +405,7 @@ async fn a_node_reconnects_once_when_its_cluster_changes_its_pace() {
             heartbeat_ms: 5_000,
             protocol: model::Protocol::CURRENT.0,
             is_slow,
+            is_own: false,
         })
     };
     let (reported, session_state) = (Reported::default(), watch::Sender::<SessionState>::default());

@@ -52,7 +52,14 @@ impl BoardClocks {
             .reports
             .insert(node.clone(), (Reading { time, origin }, Instant::now()));
         // An outdated choice would undo a step that the owner or a time server has just made.
-        let expected = before.map(|(reading, at)| advanced(reading, at.elapsed()).time);
+        // A new node that agrees with the best clock is no reason to choose again: after an election, all nodes are new.
+        let best = inner
+            .choice
+            .as_ref()
+            .and_then(|choice| Some((choice.best.as_ref()?.0.reading, choice.made)));
+        let expected = before
+            .or(best)
+            .map(|(reading, at)| advanced(reading, at.elapsed()).time);
         if expected.is_none_or(|expected| time.duration_since(expected).abs() >= TOLERANCE / 2) {
             inner.choice = None;
         }

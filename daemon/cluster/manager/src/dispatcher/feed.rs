@@ -10,6 +10,7 @@
 use super::common::Common;
 use super::network_map::Topology;
 use crate::ManagerContext;
+use crate::pace::Rest;
 use model::{
     Config, ImageName, LocalVolume, MarkRecord, Node, NodeId, ReplicatedVolume, Secret, Service, Task,
 };
@@ -184,12 +185,13 @@ pub(crate) async fn publish(manager: &ManagerContext) {
         feed.newest.send_replace(Some(before.clone()));
         feed.wake(&orders, |signals| &signals.orders);
         feed.wake(&networks, |signals| &signals.networks);
-        crate::pace::rest(begun.elapsed(), REST).await;
+        let rest = Rest::after(begun.elapsed(), REST);
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return },
             changed = status.changed() => if changed.is_err() { return },
             changed = reports.changed() => if changed.is_err() { return },
         }
+        rest.finish().await;
     }
 }
 

@@ -11,6 +11,7 @@
 //! A session ends with the stream, when the node is silent for three heartbeats, when the node is removed, when another
 //! session of the same node takes its place, or when this manager no longer leads.
 
+pub mod arrivals;
 mod assignment_messages;
 mod assignments;
 pub mod board_clocks;

@@ -23,11 +23,11 @@ use tonic::Status;
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends what changes for a node. `known`: the desired states that it has from an earlier session; `set_back`: the number in Raft whose
-/// store it has to give up. Ends when the node is removed, or nobody listens.
+/// store it has to give up; `is_own`: it is this daemon's node. Ends when the node is removed, or nobody listens.
 pub(super) async fn run(
     inner: &ManagerContext,
     feed: &Subscription<'_>,
-    (known, set_back): (BTreeMap<TaskId, TaskState>, Option<u64>),
+    (known, set_back, is_own): (BTreeMap<TaskId, TaskState>, Option<u64>, bool),
     out: &Out,
     confirmed: Confirmation<'_>,
 ) -> Status {
@@ -36,6 +36,7 @@ pub(super) async fn run(
         is_confirmed: tokio::time::timeout(CONFIRM_TIMEOUT, confirmed.clone())
             .await
             .is_ok(),
+        is_own,
         ..SentState::default()
     };
     let (mut assigned, mut number) = (SentAssignments::before(known), 0);
@@ -146,6 +147,8 @@ pub(super) async fn heartbeats(inner: &ManagerContext, node: &NodeId, pace: Pace
 /// The state that a node was sent, beside its assignments.
 #[derive(Default)]
 struct SentState {
+    /// True if the node is this daemon's own.
+    is_own: bool,
     heartbeats: Option<(Duration, Pace)>,
     /// None until it is confirmed that this manager leads.
     common: Option<Arc<Common>>,
@@ -171,6 +174,7 @@ impl SentState {
                 protocol: model::Protocol::CURRENT.0,
                 heartbeat_ms: u32::try_from(heartbeat_period.as_millis()).unwrap_or(u32::MAX),
                 is_slow: pace.is_slow,
+                is_own: self.is_own,
             }));
         }
         messages.extend(self.update_volumes(view, node));

@@ -24,7 +24,10 @@ pub(super) async fn resolve_copied_card(
     node: &NodeId,
     newcomer: &CardHistory,
 ) -> Result<(), Status> {
-    let pace = session_pace(&inner.store.view());
+    let pace = match *node == inner.me {
+        true => rpc::Pace::SLOW,
+        false => session_pace(&inner.store.view()),
+    };
     let Some(first) = inner.sessions.other_machine(node, newcomer, pace).await else {
         return Ok(());
     };

@@ -80,7 +80,7 @@ async fn a_leader_that_is_cut_off_gives_no_orders() {
         .open(&node, tokio::time::Instant::now());
     let feed = manager.inner.feed.subscribe(&node);
     tokio::select! {
-        ended = outgoing::run(&manager.inner, &feed, (known, None), &out, confirmed.clone()) => panic!("{ended}"),
+        ended = outgoing::run(&manager.inner, &feed, (known, None, false), &out, confirmed.clone()) => panic!("{ended}"),
         ended = network_sync::run(&manager.inner, &feed, &out, map_session, true, confirmed.clone()) => panic!("{ended}"),
         orders = orders => panic!("{orders:?}"),
         // It takes its time to find out that nobody confirms.

@@ -1,5 +1,6 @@
 //! A node's session with the leader.
 
+use super::arrivals::{self, Turn};
 use super::confirmation::confirmation;
 use super::incoming::Heartbeat;
 use super::registration::{self, note_time, record, unfit};
@@ -47,6 +48,7 @@ pub(super) async fn open(
     let address = own.map_or_else(|| listening(&said.listen, from), Ok)?;
     // Before the commits below, which a slow card delays.
     inner.reported.note_hello(&inner.store.view(), &node, address);
+    let turn = arrivals::turn(&inner, &node).await?;
     registration::check_protocol(&inner, &node, &description, address).await?;
     let card_history = said.card_history.clone().unwrap_or_default();
     registration::resolve_copied_card(&inner, &node, &card_history).await?;
@@ -62,6 +64,8 @@ pub(super) async fn open(
     };
     let span = tracing::info_span!("session", %node);
     let before = Registration {
+        turn,
+        is_own: own.is_some() && from.ip().to_canonical().is_loopback(),
         card_history,
         set_back,
         known,
@@ -96,8 +100,11 @@ fn in_parts(
     }
 }
 
-/// What a node reports at the start of its session.
+/// What is known of a node at the start of its session.
 struct Registration {
+    turn: Turn,
+    /// True if the node is this daemon's own.
+    is_own: bool,
     /// The machines that its card is and was in.
     card_history: CardHistory,
     /// The Raft ID whose store the node must discard.
@@ -132,16 +139,23 @@ async fn serve(
     let feed = inner.feed.subscribe(&node);
     let confirmed = confirmation(&inner);
     let (sender, descriptions) = watch::channel(NodeDescription::default());
+    let pace = if before.is_own {
+        rpc::Pace::SLOW
+    } else {
+        before.pace
+    };
+    let turn = before.turn.end_when_served(acknowledged.clone());
     tracing::info!("session started");
     let ended = tokio::select! {
         ended = incoming::run(&inner, &node, &handle, heartbeat, &sender, incoming) => ended,
         ended = registration::record_changes(&inner, &node, known, descriptions) => ended,
-        ended = outgoing::run(&inner, &feed, (before.known, before.set_back), &out, confirmed.clone()) => ended,
-        ended = outgoing::heartbeats(&inner, &node, before.pace, &out) => ended,
+        ended = outgoing::run(&inner, &feed, (before.known, before.set_back, before.is_own), &out, confirmed.clone()) => ended,
+        ended = outgoing::heartbeats(&inner, &node, pace, &out) => ended,
+        ended = turn => ended,
         ended = network_sync::run(&inner, &feed, &out, (map_session, acknowledged), before.takes_changes, confirmed) => ended,
         () = readdressed(&inner, &node, known) => Status::aborted("this board's address has changed"),
         ended = handle.ended() => ended,
-        () = inner.epoch_over() => Status::unavailable("this manager is no longer the leader"),
+        () = inner.epoch_over() => deposed(),
     };
     tracing::info!(why = ended.message(), "session ended");
     // The node may be gone already.
@@ -151,6 +165,11 @@ async fn serve(
         inner.logs.session_ended(&node);
         inner.reported.session_ended(&node);
     }
+}
+
+/// The end of the sessions of a manager that has lost its leadership.
+pub(super) fn deposed() -> Status {
+    Status::unavailable("this manager is no longer the leader")
 }
 
 /// Completes if the node is this board and its address no longer matches the recorded one.

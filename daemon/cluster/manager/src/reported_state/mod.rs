@@ -77,6 +77,7 @@ struct Inner {
     /// The last one of any node but the leader's own, also if its session has ended since.
     reached: Option<Instant>,
     contacts: losses::Contacts,
+    returns: deadlines::Returns,
     /// A moment by both clocks: see [`Inner::follow`].
     moment: Option<(Instant, Timestamp)>,
     /// The median of `ahead`, and how often it may still be used.
@@ -139,6 +140,7 @@ impl ReportedState {
         };
         if me.is_some() {
             inner.pruned = view.clone();
+            inner.returns = deadlines::Returns::of(view);
             let standby = view.nodes().find(|node| node.membership.standby);
             reports.unheard_standby = standby.map(|node| node.id.clone());
             for node in view.nodes() {
@@ -167,13 +169,16 @@ impl ReportedState {
     pub fn note_heartbeat(&self, id: &NodeId, raft_report: RaftReport, unfit: Option<&Unfit>) {
         let now = self.clock.now();
         let mut inner = self.inner.lock();
-        let grace = inner.grace.unwrap_or(HEARTBEAT_PERIOD * MISSED_HEARTBEATS);
+        let mut grace = inner.grace.unwrap_or(HEARTBEAT_PERIOD * MISSED_HEARTBEATS);
+        match inner.is_own(id) {
+            // Its heartbeats are up to a period apart, and it may stall for as long as any other node.
+            true => grace += grace / MISSED_HEARTBEATS,
+            false => inner.reached = Some(Instant::now()),
+        }
         inner.deadlines.insert(id.clone(), Instant::now() + grace);
         inner.heard.insert(id.clone(), Instant::now());
         inner.contacts.note(id);
-        if inner.reports.leader.as_ref() != Some(id) {
-            inner.reached = Some(Instant::now());
-        }
+        inner.returns.note(id);
         if inner.reports.unheard_standby.as_ref() == Some(id) {
             Arc::make_mut(&mut inner.reports).unheard_standby = None;
         }
@@ -216,14 +221,27 @@ impl ReportedState {
         }
     }
 
-    /// Nodes that have no session, or gave no sign of life for so long.
+    /// Nodes that have no session, and other boards' nodes that gave no sign of life for so long.
     pub fn silent(&self, view: &View, time: Duration) -> Vec<NodeId> {
         let inner = self.inner.lock();
-        let is_silent = |id: &NodeId| inner.heard.get(id).is_none_or(|at| at.elapsed() >= time);
+        let is_silent = |id: &&NodeId| {
+            let heard = inner.heard.get(*id);
+            heard.is_none_or(|at| at.elapsed() >= time && !inner.is_own(id))
+        };
         view.nodes()
-            .map(|node| node.id.clone())
+            .map(|node| &node.id)
             .filter(is_silent)
+            .cloned()
             .collect()
+    }
+
+    /// The first moment at which another board can be [`Self::silent`]; none without other boards.
+    pub fn next_silence(&self, view: &View, time: Duration) -> Option<Instant> {
+        let (inner, now) = (self.inner.lock(), Instant::now());
+        let others = view.nodes().filter(|node| !inner.is_own(&node.id));
+        others
+            .map(|node| inner.heard.get(&node.id).map_or(now, |at| *at + time))
+            .min()
     }
 
     /// True if any node but the leader's own gave a sign of life within this time, also if its session has ended since.
@@ -299,6 +317,11 @@ impl ReportedState {
 }
 
 impl Inner {
+    /// True of the leader's own node.
+    fn is_own(&self, id: &NodeId) -> bool {
+        self.reports.leader.as_ref() == Some(id)
+    }
+
     /// Expects the nodes that have joined, and forgets those that were removed.
     fn follow_nodes(&mut self, view: &View, now: Timestamp) {
         let until = Instant::now() + heartbeat_period(view) * MISSED_AT_TAKEOVER;
