@@ -62,7 +62,12 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
     let addresses = watcher.addresses();
     let reached = addresses.reached.clone();
     let chosen = move |_: &str, address| reached.borrow().contains(&address);
-    let discovery = Discovery::start(chosen, board.key.clone(), own.mdns_scope())?;
+    let discovery = Discovery::start(
+        chosen,
+        addresses.reached.clone(),
+        board.key.clone(),
+        own.mdns_scope(),
+    )?;
     let (survey, sources) = Survey::new(own, &discovery, shutdown.clone());
     let sockets = Sockets::bind(&config, page)?;
     let inputs = Inputs {

@@ -95,7 +95,7 @@ fn start_controllers(loops: &mut Loops<'_>) {
     loops.on_board("hangs",                       &[HungContainers],            hangs::follow);
     loops.on_board("faults of the engine",        &[EngineFaults],              engine_faults::follow);
     loops.on_board("name servers",                &[Seconds(10)],               name_servers::follow);
-    loops.on_board("wish to be adopted",          &[NodeState, Seconds(2)],     adoption::follow);
+    loops.on_board("wish to be adopted",          &[NodeState, Seconds(5)],     adoption::follow);
     loops.on_board("settings of the board",       &[BoardSettings],             board_settings::follow);
     loops.on_board("UPS",                         &[Membership, Worker],        controllers::ups::follow);
     loops.on_board("time zone",                   &[Membership],                time_zone::follow);

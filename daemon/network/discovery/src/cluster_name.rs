@@ -8,6 +8,7 @@ use crate::addresses;
 use crate::host::{Host, label};
 use crate::query::addresses_of_each;
 use mdns_sd::{IfPredicate, ServiceDaemon, ServiceInfo};
+use model::Backoff;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -16,8 +17,8 @@ use tokio::time::Instant;
 
 /// People who browse find the page by this service.
 const SERVICE: &str = "_http._tcp.local.";
-/// The time from an answer to the next question.
-const ASK_INTERVAL: Duration = Duration::from_secs(5);
+/// The time from an answer to the next question. It grows while only this board answers, as no other board's loss has to be noticed then.
+const ASK_INTERVAL: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(30));
 /// Answers in a row after which another machine is reported as a stranger: this board may not know all others of its cluster yet.
 const STRANGER_AFTER: u32 = 2;
 
@@ -114,7 +115,7 @@ pub(crate) async fn keep(
     mut wanted: watch::Receiver<Vec<ClusterName>>,
 ) {
     let mut answerers: BTreeMap<String, Answerer> = BTreeMap::new();
-    let mut next = Instant::now();
+    let (mut next, mut interval) = (Instant::now(), ASK_INTERVAL);
     loop {
         let (host, names) = (
             hosts.borrow_and_update().clone(),
@@ -147,18 +148,24 @@ pub(crate) async fn keep(
                     daemon: daemon.clone(),
                     announced: None,
                     strangers: 0,
+                    is_alone: false,
                 });
                 if let Some(found) = found.next() {
                     answerer.act(entry, members, &found);
                 }
             }
-            next = Instant::now() + ASK_INTERVAL;
+            if !answerers.values().all(|answerer| answerer.is_alone) {
+                interval.reset();
+            }
+            next = Instant::now() + interval.advance();
         };
         tokio::select! {
-            () = turn => {}
+            () = turn => continue,
             changed = hosts.changed() => if changed.is_err() { return },
             changed = wanted.changed() => if changed.is_err() { return },
         }
+        interval.reset();
+        next = next.min(Instant::now() + interval.delay());
     }
 }
 
@@ -167,6 +174,8 @@ struct Answerer {
     announced: Option<Entry>,
     /// The number of times in a row that a stranger has answered.
     strangers: u32,
+    /// True if this board has the name, and no other address answered to the last question.
+    is_alone: bool,
 }
 
 impl Answerer {
@@ -181,7 +190,8 @@ impl Answerer {
     }
 
     fn act(&mut self, entry: &Entry, members: &BTreeSet<IpAddr>, found: &BTreeSet<(u32, IpAddr)>) {
-        let own = entry.host.addresses.iter().copied().collect();
+        let own: BTreeSet<IpAddr> = entry.host.addresses.iter().copied().collect();
+        self.is_alone = self.announced.is_some() && found.iter().all(|(_, address)| own.contains(address));
         match decide(found, &own, members, self.announced.is_some()) {
             Decision::Answer => {
                 self.strangers = 0;

@@ -41,7 +41,13 @@ fn board(key: &str, hostname: &str, address: &str) -> Discovery {
 }
 
 fn board_with(scope: Scope, key: &str, hostname: &str, address: &str) -> Discovery {
-    let board = Discovery::start(|name, _| name == "lo", key.into(), scope).unwrap();
+    let board = Discovery::start(
+        |name, _| name == "lo",
+        tokio::sync::watch::channel(Vec::new()).1,
+        key.into(),
+        scope,
+    )
+    .unwrap();
     let announcement = Announcement {
         board: key.into(),
         hostname: hostname.into(),

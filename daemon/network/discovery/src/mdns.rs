@@ -39,12 +39,13 @@ pub enum Scope {
 }
 
 impl Discovery {
-    /// Starts to listen, where `chosen` says so of an interface's name and address; it is asked again and again.
+    /// Starts to listen, where `chosen` says so of an interface's name and address; it is asked again when the board's `addresses` change.
     ///
     /// # Errors
     /// [`DiscoveryError`]
     pub fn start(
         chosen: impl Fn(&str, IpAddr) -> bool + Send + Sync + 'static,
+        addresses: watch::Receiver<Vec<IpAddr>>,
         me: String,
         scope: Scope,
     ) -> Result<Self, DiscoveryError> {
@@ -53,6 +54,7 @@ impl Discovery {
         let (announced, cluster_name) = (watch::Sender::new(None), watch::Sender::new(Vec::new()));
         let supervisor = Supervisor {
             interfaces,
+            addresses,
             me,
             scope,
             announced: announced.subscribe(),

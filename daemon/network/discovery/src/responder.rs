@@ -22,12 +22,18 @@ use tokio::time::{Instant, sleep, timeout};
 const SERVICE: &str = "_bramble._tcp.local.";
 /// Seconds between two looks of mdns-sd at the addresses of its interfaces: until then it neither sends nor receives at a new one.
 const LOOK: u32 = 1;
+/// The same while the board's addresses don't change. Each look lists the links of all containers.
+const IDLE_LOOK: u32 = 60;
+/// For so long after a change, more changes are expected.
+const SETTLE_TIME: Duration = Duration::from_secs(5);
 /// Cached records. A board has up to ten.
 const MAX_RECORDS: i64 = 4096;
 /// Timers of mdns-sd: it adds two whenever a cached record is announced again.
 const MAX_TIMERS: i64 = 1 << 18;
 /// Between two checks of these limits.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// The same while the cache does not grow. The packet filter bounds what can arrive meanwhile.
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// After a failure to start or to announce.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Between two warnings of restarts.
@@ -75,18 +81,38 @@ impl Responder {
         std::future::pending().await
     }
 
+    /// Has mdns-sd look at the interfaces often only after the board's addresses have changed. Never returns.
+    async fn follow_addresses(&self, mut addresses: watch::Receiver<Vec<IpAddr>>) {
+        // Both calls fail only if mdns-sd has ended.
+        loop {
+            while let Ok(Ok(())) = timeout(SETTLE_TIME, addresses.changed()).await {}
+            let _ = self.daemon.0.set_ip_check_interval(IDLE_LOOK);
+
+            if addresses.changed().await.is_err() {
+                return std::future::pending().await;
+            }
+            let _ = self.daemon.0.set_ip_check_interval(LOOK);
+        }
+    }
+
     /// Waits until the cache exceeds its limits.
     async fn overflowed(&self) {
+        let (mut records, mut has_grown) = (0, true);
         loop {
-            sleep(CHECK_INTERVAL).await;
+            sleep(if has_grown {
+                CHECK_INTERVAL
+            } else {
+                IDLE_CHECK_INTERVAL
+            })
+            .await;
             let Ok(asked) = self.daemon.0.get_metrics() else {
                 continue;
             };
             let metrics = asked.recv_async().await.unwrap_or_default();
             let cached = metrics.iter().filter(|(name, _)| name.starts_with("cached-"));
-            if cached.map(|(_, count)| count).sum::<i64>() > MAX_RECORDS
-                || metrics.get("timer").is_some_and(|timers| *timers > MAX_TIMERS)
-            {
+            let before = std::mem::replace(&mut records, cached.map(|(_, count)| count).sum::<i64>());
+            has_grown = records > before;
+            if records > MAX_RECORDS || metrics.get("timer").is_some_and(|timers| *timers > MAX_TIMERS) {
                 return;
             }
         }
@@ -96,6 +122,8 @@ impl Responder {
 /// The state that outlives a responder.
 pub(crate) struct Supervisor {
     pub interfaces: IfPredicate,
+    /// The board's addresses.
+    pub addresses: watch::Receiver<Vec<IpAddr>>,
     /// This board's key.
     pub me: String,
     pub scope: Scope,
@@ -142,6 +170,7 @@ impl Supervisor {
         let (announced, name) = (self.announced.clone(), self.cluster_name.clone());
         tokio::select! {
             () = responder.overflowed() => {}
+            () = responder.follow_addresses(self.addresses.clone()) => {}
             () = announce(responder, announced, &host, is_first) => {}
             () = host::keep(daemon.clone(), interfaces.clone(), hosts.clone()) => {}
             () = cluster_name::keep(daemon.clone(), interfaces.clone(), hosts.clone(), name) => {}

@@ -7,7 +7,16 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Announces each burst of roles without a pause. After each burst, another board must list only its last role.
 async fn last_role_is_seen(name: &str, bursts: &[&[Role]]) {
     let key = format!("{name}{}", std::process::id());
-    let start = |key: String| Discovery::start(|link, _| link == "lo", key, Scope::NamesAndBoards).unwrap();
+    let addresses = tokio::sync::watch::Sender::default();
+    let start = |key: String| {
+        Discovery::start(
+            |link, _| link == "lo",
+            addresses.subscribe(),
+            key,
+            Scope::NamesAndBoards,
+        )
+        .unwrap()
+    };
     let (board, observer) = (start(key.clone()), start(format!("{key}observer")));
     let address = IpAddr::from([127, 0, 0, 7]);
 
