@@ -7,6 +7,9 @@ use tokio_util::sync::CancellationToken;
 /// Pieces of at least so many bytes are the kernel's again as soon as they are free.
 #[cfg(target_env = "gnu")]
 const LARGE: nix::libc::c_int = 128 << 10;
+/// One for each thread that always runs. glibc would make eight for each processor, and each keeps the gaps between what lives long.
+#[cfg(target_env = "gnu")]
+const ARENAS: nix::libc::c_int = 4;
 /// A daemon without work has little to look through: some milliseconds each time.
 const INTERVAL: Duration = Duration::from_secs(30);
 
@@ -28,9 +31,14 @@ pub async fn give_back(shutdown: CancellationToken) {
 #[cfg(target_env = "gnu")]
 #[allow(unsafe_code, reason = "glibc's allocator has no safe interface")]
 pub fn keep_limits() {
-    for limit in [nix::libc::M_MMAP_THRESHOLD, nix::libc::M_TRIM_THRESHOLD] {
+    use nix::libc::{M_ARENA_MAX, M_MMAP_THRESHOLD, M_TRIM_THRESHOLD};
+    for (limit, value) in [
+        (M_MMAP_THRESHOLD, LARGE),
+        (M_TRIM_THRESHOLD, LARGE),
+        (M_ARENA_MAX, ARENAS),
+    ] {
         // SAFETY: it takes numbers, and no other thread allocates meanwhile.
-        unsafe { nix::libc::mallopt(limit, LARGE) };
+        unsafe { nix::libc::mallopt(limit, value) };
     }
 }
 

@@ -120,6 +120,8 @@ pub(crate) async fn start(config: &Config, socket: &Path, crashes: &Crashes) -> 
         .arg(&path)
         .envs(config.search_path.iter().map(|folders| ("PATH", folders)))
         .env("GOGC", GARBAGE_PERCENT)
+        // Shims write a file there for each health check. By default that is /tmp, which may be on the card.
+        .env("XDG_RUNTIME_DIR", &config.own)
         // Only the daemon may talk to systemd for its unit.
         .env_remove("NOTIFY_SOCKET")
         .process_group(0)
@@ -226,7 +228,7 @@ fn restart_delay(backoff: &mut Backoff, ran: Duration) -> Duration {
     backoff.delay()
 }
 
-/// Only what we use: no Kubernetes, no snapshotters but one.
+/// Only what we use: no Kubernetes, no snapshotters but one, and no monitor that polls for containers to restart.
 fn settings(config: &Config, socket: &Path) -> String {
     format!(
         r#"# Written by bramble at each start.
@@ -237,7 +239,7 @@ disabled_plugins = [
   "io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt", "io.containerd.internal.v1.tracing",
   "io.containerd.tracing.processor.v1.otlp", "io.containerd.snapshotter.v1.aufs", "io.containerd.snapshotter.v1.btrfs",
   "io.containerd.snapshotter.v1.devmapper", "io.containerd.snapshotter.v1.zfs", "io.containerd.snapshotter.v1.native",
-  "io.containerd.nri.v1.nri",
+  "io.containerd.nri.v1.nri", "io.containerd.internal.v1.restart",
 ]
 
 [grpc]
@@ -245,6 +247,10 @@ disabled_plugins = [
 
 [debug]
   level = "warn"
+
+# At the default of 0.02, the garbage collector wakes four times a second.
+[plugins."io.containerd.gc.v1.scheduler"]
+  pause_threshold = 0.002
 "#,
         root = config.root.display(),
         state = config.own.join("state").display(),

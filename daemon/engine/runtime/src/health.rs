@@ -125,6 +125,36 @@ pub(crate) struct Health {
     pub well: bool,
     /// Consecutive failed checks, not counting the start period.
     streak: u32,
+    /// Until the first check has passed.
+    haste: Option<Haste>,
+    /// The age at which the next check of Docker's schedule is due, while extra checks come before it.
+    regular_at: Option<Duration>,
+}
+
+/// The pace of extra checks for a program that was healthy before. Only their success counts.
+///
+/// A program's first start gets none: a database may pass its check while it still sets itself up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Haste {
+    /// The pause is the time since the start, divided by this.
+    divisor: u32,
+    shortest: Duration,
+    longest: Duration,
+}
+
+impl Haste {
+    /// A client waits for the program.
+    pub const WAKE: Self = Self {
+        divisor: 10,
+        shortest: Duration::from_millis(50),
+        longest: Duration::from_millis(500),
+    };
+    /// After a power cut, when all programs of the board compete for its processors.
+    pub const BOOT: Self = Self {
+        divisor: 2,
+        shortest: Duration::from_millis(100),
+        longest: Duration::from_secs(5),
+    };
 }
 
 impl Health {
@@ -132,7 +162,15 @@ impl Health {
     pub fn well() -> Self {
         Self {
             well: true,
-            streak: 0,
+            ..Self::default()
+        }
+    }
+
+    /// The state of a container that starts again, and gets extra checks.
+    pub fn hasty(haste: Haste) -> Self {
+        Self {
+            haste: Some(haste),
+            ..Self::default()
         }
     }
 
@@ -142,11 +180,21 @@ impl Health {
     }
 
     /// The time before the next check, `age` after the start.
-    pub fn pause(&self, check: &Check, age: Duration) -> Duration {
-        if !self.well && age < check.start_period {
-            check.start_interval
-        } else {
-            check.interval
+    pub fn pause(&mut self, check: &Check, age: Duration) -> Duration {
+        let regular = match !self.well && age < check.start_period {
+            true => check.start_interval,
+            false => check.interval,
+        };
+        let Some(haste) = self.haste else { return regular };
+
+        let extra = (age / haste.divisor).clamp(haste.shortest, haste.longest);
+        match self
+            .regular_at
+            .get_or_insert(age.saturating_add(regular))
+            .checked_sub(age)
+        {
+            Some(left) => extra.min(left),
+            None => extra,
         }
     }
 
@@ -156,6 +204,11 @@ impl Health {
             *self = Self::well();
             return Ok(());
         }
+        if self.regular_at.is_some_and(|regular_at| age < regular_at) {
+            return Ok(());
+        }
+
+        self.regular_at = None;
         if !self.well && age < check.start_period {
             return Ok(());
         }
@@ -244,6 +297,32 @@ mod tests {
         std::fs::remove_file(folder.path().join(NAME)).unwrap();
         std::fs::create_dir(folder.path().join(NAME)).unwrap();
         assert!(find().await.is_err_and(|error| error.is_temporary()));
+    }
+
+    #[test]
+    fn extra_checks_find_a_healthy_program_sooner_and_fail_none_sooner() {
+        let check = Check::of(Some(&config(&["CMD", "x"], 3)), None, None)
+            .unwrap()
+            .unwrap();
+        let verdict_at = |mut health: Health, is_ready: fn(Duration) -> bool| {
+            let mut age = Duration::ZERO;
+            loop {
+                age += health.pause(&check, age);
+                if health
+                    .take(&check, &answer((!is_ready(age)).into()), age)
+                    .is_err()
+                    || health.well
+                {
+                    return age;
+                }
+            }
+        };
+
+        let unhealthy_at = verdict_at(Health::default(), |_| false);
+        for haste in [Haste::BOOT, Haste::WAKE] {
+            assert!(verdict_at(Health::hasty(haste), |age| age.as_secs() >= 1) < Duration::from_secs(2));
+            assert_eq!(verdict_at(Health::hasty(haste), |_| false), unhealthy_at);
+        }
     }
 
     /// A database that is slow to start would be ended by its first check.

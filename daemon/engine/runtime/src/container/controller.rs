@@ -187,7 +187,7 @@ impl Controller for Container {
             let ended = tokio::select! {
                 ended = self.record_exit() => ended,
                 () = self.sleep_ordered(), if has_process => continue,
-                unhealthy = self.check(true) => return self.stop_unhealthy(unhealthy).await,
+                unhealthy = self.check(crate::health::Health::well()) => return self.stop_unhealthy(unhealthy).await,
                 () = Box::pin(self.network_restarted()), if self.task.origin.network_of.is_some() => {
                     self.end_gracefully().await?;
                     return Err(Error::Fatal("the service whose network it shares was restarted".to_owned()));

@@ -2,27 +2,23 @@
 
 use super::Container;
 use super::controller::result;
-use crate::health::{Check, Health, with_age};
+use crate::health::{Check, Haste, Health, with_age};
 use crate::health_status::ended_probe;
 use crate::probe;
 use containerd_client::types::v1::Status as State;
 use exec::{Controller as _, Error};
 use model::errdefs::Reason;
-use model::{LastMessage, Timestamp};
+use model::{LastMessage, TaskState, Timestamp};
 use std::time::Duration;
 
 /// The retry interval for reading a health check from the card.
 const READ_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Container {
-    /// Runs health checks until the container is healthy, or indefinitely if it `was_well`. An error ends the container.
-    pub async fn check(&self, was_well: bool) -> Error {
-        let mut health = if was_well {
-            Health::well()
-        } else {
-            Health::default()
-        };
-        self.checked(&mut health, tokio::time::Instant::now(), !was_well)
+    /// Runs health checks until the container is healthy, or indefinitely if it was healthy already. An error ends the container.
+    pub async fn check(&self, mut health: Health) -> Error {
+        let until_well = !health.well;
+        self.checked(&mut health, tokio::time::Instant::now(), until_well)
             .await
     }
 
@@ -43,12 +39,18 @@ impl Container {
         self.engine.health.begin(&self.id, health.well);
         loop {
             tokio::time::sleep(health.pause(&check, begun.elapsed())).await;
-            let is_paused = matches!(self.process().await, Ok(Some((State::Paused, _))));
-            if is_paused || self.engine.holds.is_held(&self.id) {
+            if self.engine.holds.is_held(&self.id) {
                 continue;
             }
+
             let start = Timestamp::now();
             let (age, asked) = with_age(begun, self.run_check(&check)).await;
+            // No command runs in a paused container. Asking only now saves a request for each check that passes.
+            let has_passed = matches!(asked, Ok(probe::Answer { code: Some(0), .. }));
+            if !has_passed && matches!(self.process().await, Ok(Some((State::Paused, _)))) {
+                continue;
+            }
+
             let answer = match asked {
                 Ok(answer) => answer,
                 // The container has exited, or containerd is unavailable: the wait for its exit will notice.
@@ -88,10 +90,16 @@ impl Container {
         if Check::find(self.folder()).await?.is_none() {
             return Ok(());
         }
+
+        // Only a task that is started again after a power cut is running already.
+        let health = match self.task.status.state {
+            TaskState::Running => Health::hasty(Haste::BOOT),
+            _ => Health::default(),
+        };
         loop {
             let ended = tokio::select! {
                 ended = self.record_exit() => ended?,
-                outcome = self.check(false) => return match outcome {
+                outcome = self.check(health) => return match outcome {
                     Error::Cancelled => Ok(()),
                     unhealthy => self.stop_unhealthy(unhealthy).await,
                 },

@@ -2,7 +2,7 @@
 
 use super::Container;
 use crate::exit_status::ExitStatus;
-use crate::health::Check;
+use crate::health::{Check, Haste, Health};
 use crate::local::work_of;
 use crate::probe::Answer;
 use crate::sleep::{Marker, Phase, WakeLock, Work};
@@ -12,11 +12,8 @@ use exec::{Error, GateState};
 use fsutil::threads::run_blocking;
 use model::{TaskState, Timestamp};
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
-/// The bounds of the pause between health checks during a wake, which is a tenth of the time since the start.
-const MIN_CHECK_PAUSE: Duration = Duration::from_millis(50);
-const MAX_CHECK_PAUSE: Duration = Duration::from_millis(500);
 /// How long a command waits for its container to wake.
 const WAKE_TIMEOUT: Duration = Duration::from_secs(180);
 /// A woken program without a health check is ready for commands once it is idle for this long, or after [`SETTLE_TIMEOUT`].
@@ -187,38 +184,22 @@ impl Container {
         self.engine.health.begin(&self.id, true);
     }
 
-    /// Waits until a woken process is healthy or has exited. Only the regular checks can fail the task.
+    /// Waits until a woken process is healthy or has exited.
     async fn wait_woken(&self) -> Result<(), Error> {
-        let Some(check) = Check::find(self.folder()).await? else {
+        if Check::find(self.folder()).await?.is_none() {
             return Ok(());
-        };
+        }
         tokio::select! {
             exited = self.wait_exit() => {
                 self.set_phase(Phase::Absent);
                 return exited;
             }
-            outcome = self.check(false) => if outcome != Error::Cancelled {
+            outcome = self.check(Health::hasty(Haste::WAKE)) => if outcome != Error::Cancelled {
                 return Box::pin(self.stop_unhealthy(outcome)).await;
             },
-            () = self.check_eagerly(&check) => {}
         }
         self.show_healthy();
         Ok(())
-    }
-
-    /// Repeats the check until it passes, regardless of its interval: a client is waiting.
-    async fn check_eagerly(&self, check: &Check) {
-        let (begun, id) = (Instant::now(), &self.id);
-        loop {
-            sleep((begun.elapsed() / 10).clamp(MIN_CHECK_PAUSE, MAX_CHECK_PAUSE)).await;
-            self.engine
-                .sleep
-                .until(|board| board.members.get(id).is_none_or(|member| !member.is_paused))
-                .await;
-            if let Ok(Answer { code: Some(0), .. }) = self.probe(&check.command, check.timeout).await {
-                return;
-            }
-        }
     }
 
     /// Runs a health check once. Its work does not keep the app awake.
