@@ -162,7 +162,12 @@ impl Backend {
 
         // Steps, clients' jobs and a cluster's restore all compete for the same slot.
         let slot = BackupSlot::default();
-        let places = backups::Places::new(cluster.clone(), config.api.clone(), runtime.volumes().clone());
+        let places = backups::Places::new(
+            cluster.clone(),
+            config.api.clone(),
+            runtime.volumes().clone(),
+            &config.node.state_dir,
+        );
         let cluster_restore =
             ClusterRestore::new(cluster.clone(), places.clone(), volumes.clone(), slot.clone());
         let backups = Backups::new(

@@ -183,17 +183,20 @@ fn small_work(request: &BackupRequest) -> Option<Work> {
 
 /// The work of a request that checks or removes snapshots.
 fn upkeep(request: BackupRequest) -> Work {
+    let has_retention = [request.days, request.weeks, request.months] != [0; 3];
+    let retention = Retention {
+        days: request.days,
+        weeks: request.weeks,
+        months: request.months,
+        zone: request.zone,
+        cluster: request.cluster,
+        protected: request.protected,
+    };
+
     match (request.action, request.share) {
         (BackupAction::Remove, _) => Work::Remove(request.snapshots),
-        (BackupAction::Forget, _) => Work::Forget(Retention {
-            days: request.days,
-            weeks: request.weeks,
-            months: request.months,
-            zone: request.zone,
-            cluster: request.cluster,
-            protected: request.protected,
-        }),
-        (_, true) => Work::Check(Depth::Share),
+        (BackupAction::Forget, _) => Work::Forget(retention),
+        (_, true) => Work::NightlyCheck(has_retention.then_some(retention)),
         (_, false) => Work::Check(Depth::All),
     }
 }

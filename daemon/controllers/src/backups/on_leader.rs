@@ -71,7 +71,9 @@ impl LeaderSteps<'_> {
                 .await?;
                 return Ok(StepOutput::default());
             }
-            BackupStep::Forget(_) => requests::with_retention(request, cluster),
+            BackupStep::Forget(_) | BackupStep::Check { share: true, .. } => {
+                requests::with_retention(request, cluster)
+            }
             _ => request,
         };
         let mut answer = self.answer(None, request, step, &report).await?;

@@ -26,6 +26,7 @@ pub(super) struct Repository {
     spare: Option<(Place, String)>,
     /// The shares that have these places.
     shares: Vec<HeldShare>,
+    cache: PathBuf,
 }
 
 impl Repository {
@@ -43,6 +44,7 @@ impl Repository {
             place: self.place.clone(),
             key: self.key.clone(),
             spare: self.spare.clone(),
+            cache: Some(self.cache.clone()),
             work,
         };
         Job {
@@ -59,14 +61,17 @@ pub(crate) struct Places {
     /// The Engine API's socket, by which jobs reach other boards.
     api_socket: PathBuf,
     volumes: Volumes,
+    /// The folder for the small files of old repositories.
+    cache: PathBuf,
 }
 
 impl Places {
-    pub fn new(cluster: ClusterAccess, api_socket: PathBuf, volumes: Volumes) -> Self {
+    pub fn new(cluster: ClusterAccess, api_socket: PathBuf, volumes: Volumes, state_dir: &Path) -> Self {
         Self {
             cluster,
             api_socket,
             volumes,
+            cache: state_dir.join("backup-cache"),
         }
     }
 
@@ -129,6 +134,7 @@ impl Places {
             key: key.reveal().clone(),
             spare: None,
             shares,
+            cache: self.cache.clone(),
         })
     }
 

@@ -1,11 +1,14 @@
 //! What a job has read of a repository's metadata: snapshot files, index files and trees.
 //!
-//! The cache is in memory, as one on disk would wear the card, and ends with its job. Every hit is verified, a file by its hash and a tree
-//! by its MAC, and is read from the repository if that fails. Listings are never cached.
+//! The cache is in memory, and ends with its job; only an old repository's small files stay on the [`card`]. Every hit is verified, a file by
+//! its hash and a tree by its MAC, and is read from the repository if that fails. Listings are never cached.
 
+mod card;
+mod shelf;
 mod summary;
 mod tree_packs;
 
+pub(crate) use card::MIN_FILES;
 pub(crate) use summary::PackSummary;
 pub(crate) use tree_packs::SMALL_PACK;
 
@@ -14,10 +17,14 @@ use crate::kind::Kind;
 use crate::parallel::{self, SMALL_REQUESTS};
 use crate::storage::{Files, is_damage};
 use bytes::Bytes;
+use card::CardCache;
 use parking_lot::Mutex;
 use rustic_core::Id;
-use std::collections::{BTreeSet, HashMap};
+use shelf::Shelf;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io::Result;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use tree_packs::TreePacks;
 
@@ -39,6 +46,9 @@ pub(crate) struct Cache {
     summaries: Mutex<HashMap<Id, Arc<[PackSummary]>>>,
     quarantined: Mutex<BTreeSet<Id>>,
     trees: TreePacks,
+    card: OnceLock<CardCache>,
+    /// True once the job has asked for what the repository has now.
+    bypasses_card: AtomicBool,
 }
 
 impl Cache {
@@ -46,7 +56,29 @@ impl Cache {
         self.cipher.get_or_init(|| cipher.clone());
     }
 
+    /// Keeps small files in this folder of the card.
+    pub fn keep_in(&self, folder: PathBuf) {
+        self.card.get_or_init(|| CardCache::new(folder));
+    }
+
+    fn card(&self) -> Option<&CardCache> {
+        self.card.get().filter(|_| !self.bypasses_card.load(Relaxed))
+    }
+
+    pub fn uses_card(&self) -> bool {
+        self.card().is_some()
+    }
+
+    /// Removes damaged files from the card.
+    pub fn evict(&self, ids: &[Id]) {
+        if let Some(card) = self.card.get().filter(|_| !ids.is_empty()) {
+            card.evict(ids);
+        }
+    }
+
+    /// From now on, every file is read from the repository again.
     pub fn clear(&self) {
+        self.bypasses_card.store(true, Relaxed);
         *self.whole.lock() = WholeFiles::default();
         self.summaries.lock().clear();
         self.quarantined.lock().clear();
@@ -70,7 +102,16 @@ impl Cache {
             return Ok(content);
         }
         self.forget(id);
+        let shelf = self.card().and_then(|card| card.shelf(kind));
+        let is_intact = |content: &[u8]| id_of(content) == *id;
+        if let Some(content) = shelf.and_then(|shelf| shelf.get(&(*id, 0), is_intact)) {
+            return Ok(content);
+        }
+
         let content = files.read(kind, id, None)?;
+        if let Some(shelf) = shelf.filter(|_| is_intact(&content)) {
+            shelf.add((*id, 0), &content);
+        }
         let mut whole = self.whole.lock();
         // A copy, as the buffer of a response may have twice its size.
         if whole.bytes + content.len() <= FILE_BYTES && !whole.contents.contains_key(id) {
@@ -82,7 +123,13 @@ impl Cache {
 
     /// Fetches the listed files that fit, the smallest first.
     pub fn prefetch(&self, files: &dyn Files, kind: Kind, listed: &[(Id, u32)]) {
+        let shelf = self.card().and_then(|card| {
+            let existing: HashSet<&Id> = listed.iter().map(|(id, _)| id).collect();
+            card.open(kind, listed.len(), |id| existing.contains(id))
+        });
+
         let mut wanted = listed.to_vec();
+        wanted.retain(|(id, _)| shelf.is_none_or(|shelf| !shelf.has(&(*id, 0))));
         wanted.sort_unstable_by_key(|(_, size)| *size);
         let whole = self.whole.lock();
         wanted.retain(|(id, _)| !whole.contents.contains_key(id));
@@ -90,7 +137,7 @@ impl Cache {
         drop(whole);
         wanted.retain(|(_, size)| {
             bytes = bytes.saturating_add(*size as usize);
-            bytes <= FILE_BYTES
+            bytes <= FILE_BYTES || shelf.is_some_and(|shelf| shelf.has_room(*size))
         });
         // The file's reader meets the error again, and reports it.
         let _ = parallel::map(wanted, SMALL_REQUESTS, |(id, _)| {
@@ -137,12 +184,35 @@ impl Cache {
 
     /// Reads a sealed tree.
     pub fn tree(&self, files: &dyn Files, pack: &Id, offset: u32, length: u32) -> Result<Bytes> {
-        if let Some(cipher) = self.cipher.get()
-            && let Some(sealed) = self.trees.read(files, pack, offset, length)?
-            && cipher.open(&sealed).is_some()
+        let is_intact = |sealed: &[u8]| {
+            self.cipher
+                .get()
+                .is_some_and(|cipher| cipher.open(sealed).is_some())
+        };
+        let shelf = self.shelf_for_trees_of(pack);
+        if let Some(sealed) = shelf.and_then(|shelf| shelf.get(&(*pack, offset), is_intact)) {
+            return Ok(sealed);
+        }
+
+        // The card has what earlier walks needed, so other packs are likely to be of no use.
+        if shelf.is_some_and(|shelf| shelf.inherited >= MIN_FILES) {
+            self.trees.expect_few_misses();
+        }
+        if let Some(sealed) = self.trees.read(files, pack, offset, length)?
+            && is_intact(&sealed)
         {
+            shelf.inspect(|shelf| shelf.add((*pack, offset), &sealed));
             return Ok(sealed.into());
         }
         files.read(Kind::Pack, pack, Some((offset, length)))
+    }
+
+    /// The trees of a large pack come in few requests, and would fill the card.
+    fn shelf_for_trees_of(&self, pack: &Id) -> Option<&Shelf> {
+        let is_small = self.trees.size(pack).is_some_and(|size| size <= SMALL_PACK);
+        let card = self.card().filter(|_| is_small)?;
+        card.open(Kind::Pack, self.trees.count(), |pack| {
+            self.trees.size(pack).is_some()
+        })
     }
 }

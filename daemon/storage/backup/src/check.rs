@@ -3,6 +3,7 @@
 //! The scan takes a shared lock, so backups can run concurrently. The exclusive lock is only taken if there is something to repair.
 
 mod blob_check;
+mod nightly;
 
 use crate::cache::SMALL_PACK;
 use crate::cipher::id_from;
@@ -72,22 +73,30 @@ enum Fault {
     Unreadable(String),
 }
 
-/// True if a pack is in the share of this day.
-fn is_due(pack: &Id, total_bytes: u64, day: u64) -> bool {
-    let nights = total_bytes.div_ceil(NIGHTLY_BYTES).clamp(1, MAX_NIGHTS);
-    u64::from(pack.as_u32()) % nights == day % nights
+/// The nights in which packs of so many bytes are read back.
+fn nights_for(total_bytes: u64) -> u64 {
+    total_bytes.div_ceil(NIGHTLY_BYTES).clamp(1, MAX_NIGHTS)
+}
+
+/// True if a file that is read back once in so many nights is in the share of this day.
+fn is_due(file: &Id, nights: u64, now: Timestamp) -> bool {
+    let day = now.as_second().unsigned_abs() / 86_400;
+    u64::from(file.as_u32()) % nights == day % nights
 }
 
 /// Damaged files of the repository.
 #[derive(Default)]
 struct Findings {
     lines: Vec<String>,
+    files: Vec<Id>,
+    /// The packs that are damaged beyond doubt.
     packs: BTreeSet<Id>,
 }
 
 impl Findings {
     fn add(&mut self, kind: Kind, id: Id, fault: Fault) {
         let name = layout(kind, &id);
+        self.files.push(id);
         match fault {
             Fault::Damaged(reason) => {
                 self.lines.push(format!("{name} is damaged: {reason}"));
@@ -100,24 +109,33 @@ impl Findings {
 
 type Losses = Vec<(SnapshotFile, Loss)>;
 
+/// True if a repair has to record the loss.
+fn is_unsettled((snapshot, loss): &(SnapshotFile, Loss)) -> bool {
+    loss.missing > 0 || loss.contradicts(snapshot)
+}
+
 impl Opened {
     /// Reads the repository back, and repairs what it can.
     ///
     /// # Errors
     /// If the repository is unreachable. Damage is not an error.
     pub fn check(&self, depth: Depth) -> Result<Checked, Error> {
+        self.check_with(depth, &[])
+    }
+
+    /// The same, with packs that are read back even if they are not due.
+    fn check_with(&self, depth: Depth, suspects: &[Id]) -> Result<Checked, Error> {
         // Only what the repository has now counts.
         self.storage.cache.clear();
         let mut checked = Checked::default();
         let lock = self.lock_for_reading()?;
-        let mut findings = self.find_damaged_files(depth, &mut checked)?;
+        let mut findings = self.find_damaged_files(depth, suspects, &mut checked)?;
+        self.storage.cache.evict(&findings.files);
         let mut losses = match findings.lines.is_empty() {
             true => self.losses()?.0,
             false => Vec::new(),
         };
         drop(lock);
-        let is_unsettled =
-            |(snapshot, loss): &(SnapshotFile, Loss)| loss.missing > 0 || loss.contradicts(snapshot);
         let mut unrepaired = None;
         if !findings.lines.is_empty() || losses.iter().any(is_unsettled) {
             match self.repair(&findings.packs) {
@@ -136,7 +154,12 @@ impl Opened {
         Ok(checked)
     }
 
-    fn find_damaged_files(&self, depth: Depth, checked: &mut Checked) -> Result<Findings, Error> {
+    fn find_damaged_files(
+        &self,
+        depth: Depth,
+        suspects: &[Id],
+        checked: &mut Checked,
+    ) -> Result<Findings, Error> {
         let mut findings = Findings::default();
         let bad_snapshots = self.snapshot_files()?.1;
         let (packs, bad_indexes) = self.indexed_packs()?;
@@ -151,29 +174,42 @@ impl Opened {
         // After the index: a backup that runs now writes packs before their index.
         let stored: BTreeMap<Id, u32> = self.storage.list(Kind::Pack)?.into_iter().collect();
         checked.total = indexed.values().map(|(size, _)| u64::from(*size)).sum();
-        let day = Timestamp::now().as_second().unsigned_abs() / 86_400;
+        let (nights, now) = (nights_for(checked.total), Timestamp::now());
         indexed.retain(|id, (size, has_trees)| {
             depth == Depth::All
                 || *has_trees
                 || stored.get(id) != Some(size)
-                || is_due(id, checked.total, day)
+                || suspects.contains(id)
+                || is_due(id, nights, now)
         });
         checked.read = indexed.values().map(|(size, _)| u64::from(*size)).sum();
+
+        let size_now = |id: &Id, size: u32| stored.get(id).copied().unwrap_or(size);
+        let due = indexed
+            .into_iter()
+            .map(|(id, (size, _))| (Kind::Pack, id, size_now(&id, size)));
+        self.verify_all(due.collect(), &mut findings)?;
+        Ok(findings)
+    }
+
+    /// Reads files back, each of which has a kind and a size, and reports the progress.
+    fn verify_all(&self, files: Vec<(Kind, Id, u32)>, findings: &mut Findings) -> Result<(), Error> {
         let counter = self.report.counter();
-        counter.set_length(checked.read);
-        let due = indexed.into_iter().map(|(id, (size, _))| (id, size));
-        let (small, large): (Listing, Listing) = due.partition(|(_, size)| *size <= SMALL_PACK);
-        for (packs, threads) in [(small, SMALL_REQUESTS), (large, LARGE_READS)] {
-            let faults = parallel::map(packs, threads, |(id, size)| {
-                let fault = self.verify(Kind::Pack, &id, stored.get(&id).copied().unwrap_or(size))?;
+        counter.set_length(files.iter().map(|(_, _, size)| u64::from(*size)).sum());
+
+        let (small, large): (Vec<_>, Vec<_>) =
+            files.into_iter().partition(|(_, _, size)| *size <= SMALL_PACK);
+        for (files, threads) in [(small, SMALL_REQUESTS), (large, LARGE_READS)] {
+            let faults = parallel::map(files, threads, |(kind, id, size)| {
+                let fault = self.verify(kind, &id, size)?;
                 counter.inc(size.into());
-                Ok::<_, Error>(fault.map(|fault| (id, fault)))
+                Ok::<_, Error>(fault.map(|fault| (kind, id, fault)))
             })?;
-            for (id, fault) in faults.into_iter().flatten() {
-                findings.add(Kind::Pack, id, fault);
+            for (kind, id, fault) in faults.into_iter().flatten() {
+                findings.add(kind, id, fault);
             }
         }
-        Ok(findings)
+        Ok(())
     }
 
     /// Compares a file with the hash that is its name, and each blob of a pack with its ID. Returns the damage.
@@ -329,7 +365,8 @@ mod tests {
         for number in 0..100_u8 {
             let nights = |total: u64| {
                 (1000..1030)
-                    .filter(|day| is_due(&id_of(&[number]), total, *day))
+                    .map(|day| Timestamp::from_second(day * 86_400).unwrap())
+                    .filter(|now| is_due(&id_of(&[number]), nights_for(total), *now))
                     .count()
             };
             assert_eq!((nights(1 << 40), nights(700 << 20), nights(1 << 20)), (1, 10, 30));

@@ -11,8 +11,8 @@ use crate::packs::SealedBlob;
 use crate::repository::Opened;
 use crate::snapshots::{DAMAGED, is_own};
 use rustic_core::repofile::{BlobType, Node, NodeType, SnapshotFile, Tree};
-use rustic_core::{IndexedFullStatus, Repository, TreeId};
-use std::collections::HashMap;
+use rustic_core::{Id, IndexedFullStatus, Repository, TreeId};
+use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
 /// Ends the name of a file or folder that was written off.
@@ -54,6 +54,8 @@ pub(crate) struct Survey<'a> {
     new_trees: Option<Vec<SealedBlob>>,
     /// True if a missing blob is that of [`empty_tree`].
     pub lacks_empty_tree: bool,
+    /// The packs with the blobs of the snapshots so far.
+    pub packs: HashSet<Id>,
 }
 
 impl<'a> Survey<'a> {
@@ -64,11 +66,13 @@ impl<'a> Survey<'a> {
             seen: HashMap::new(),
             new_trees: None,
             lacks_empty_tree: false,
+            packs: HashSet::new(),
         })
     }
 
     pub fn loss(&mut self, snapshot: &SnapshotFile) -> Result<Loss, Error> {
-        if self.repository.get_index_entry(&snapshot.tree).is_ok() {
+        if let Ok(entry) = self.repository.get_index_entry(&snapshot.tree) {
+            self.packs.insert(*entry.pack);
             return Ok(self
                 .walk(snapshot.tree)?
                 .map(Rc::unwrap_or_clone)
@@ -136,15 +140,18 @@ impl<'a> Survey<'a> {
 
     /// Returns true if the node had any.
     fn drop_missing_blobs(&mut self, node: &mut Node) -> bool {
-        let repository = &self.repository;
+        let (repository, packs) = (&self.repository, &mut self.packs);
+        let mut is_missing = |pack: Option<Id>| pack.map(|pack| packs.insert(pack)).is_none();
         let tree = node
             .subtree
-            .take_if(|tree| repository.get_index_entry(tree).is_err());
+            .take_if(|tree| is_missing(repository.get_index_entry(tree).ok().map(|entry| *entry.pack)));
         let mut missing = Vec::from_iter(tree.map(|tree| *tree));
         if let Some(content) = &mut node.content {
             missing.extend(
                 content
-                    .extract_if(.., |blob| repository.get_index_entry(blob).is_err())
+                    .extract_if(.., |blob| {
+                        is_missing(repository.get_index_entry(blob).ok().map(|entry| *entry.pack))
+                    })
                     .map(|blob| *blob),
             );
         }

@@ -50,8 +50,29 @@ pub struct Job {
     /// The other place of backups with its key, from which a restore fetches what is damaged.
     #[serde(default)]
     pub spare: Option<(Place, String)>,
+    /// The folder on the card for the small files of old repositories.
+    #[serde(default)]
+    pub cache: Option<PathBuf>,
     /// The work to do there.
     pub work: Work,
+}
+
+impl Job {
+    /// The cache is for work that is repeated, on a server. A restore needs the card's room, and the repository's own files.
+    fn cache(&self) -> Option<&std::path::Path> {
+        let is_repeated = matches!(
+            self.work,
+            Work::List
+                | Work::Save(_)
+                | Work::SaveMoment(_)
+                | Work::SaveStream(_)
+                | Work::Check(_)
+                | Work::NightlyCheck(_)
+                | Work::Forget(_)
+        );
+        let is_remote = !matches!(self.place.way, Way::Folder(_));
+        self.cache.as_deref().filter(|_| is_repeated && is_remote)
+    }
 }
 
 /// Work on a repository.
@@ -71,6 +92,8 @@ pub enum Work {
     SaveStream(Saving),
     /// Looks for damage, and repairs what can be repaired.
     Check(Depth),
+    /// Checks today's share of the repository, with priority for the snapshots that a retention keeps.
+    NightlyCheck(Option<Retention>),
     /// Removes old snapshots.
     Forget(Retention),
     /// Copies the whole repository into a folder. The result is the number of bytes that were written.
@@ -278,7 +301,11 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
     let open_with = |report| {
         let prepared = prepare(&job.place, report)?;
         follow_daemon(prepared.0.clone(), sender.clone());
-        open_prepared(prepared, &job.key)
+        let opened = open_prepared(prepared, &job.key)?;
+        Ok::<_, Error>(match job.cache() {
+            Some(folder) => opened.cached_in(folder),
+            None => opened,
+        })
     };
     let opened = || open_with(report.clone());
     let spare = || {
@@ -301,6 +328,9 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
         Work::CopyTo(folder) => json!(opened()?.copy_to(&Folder::new(folder))?),
         Work::Remove(ids) => json!(opened()?.remove(ids)?),
         Work::Check(depth) => json!(opened()?.check(*depth)?),
+        Work::NightlyCheck(retention) => {
+            json!(opened()?.check_nightly(retention.as_ref(), Timestamp::now())?)
+        }
         Work::Forget(retention) => json!(opened()?.forget(retention, Timestamp::now())?),
         Work::Restore {
             snapshot,

@@ -12,7 +12,7 @@
 //!                     ├─ key_file: the sealed master key of a new repository
 //!                     ├─ restore ── target (paths that stay inside a folder), metadata (owners, modes, times)
 //!                     ├─ blobs (reads them for restores and checks) ── trees (their parser)
-//!                     └─ storage ─┬─ cache: the metadata that the job has read
+//!                     └─ storage ─┬─ cache: the metadata that this job and earlier jobs have read
 //!                                 ├─ folder: the repository's files on a disk of this board ── server (for other boards)
 //!                                 ├─ rest: on another board, or on a server of restic's protocol
 //!                                 ├─ s3: in a bucket

@@ -54,7 +54,8 @@ impl Opened {
     /// If the repository can't be written.
     pub fn begin_moment(self, savings: Vec<Saving>) -> Result<Moment, Error> {
         let lock = self.lock(Mode::Shared, LONG_WAIT)?;
-        let (known, _) = self.snapshot_files()?;
+        let is_saved = |path: &String| savings.iter().any(|saving| saving.name == *path);
+        let (known, _) = self.snapshot_files_where(|file| file.paths.iter().any(is_saved))?;
         let mut store = Store::new(&self)?;
         let (follower, memory) = (Rc::new(Follower::new()?), MemoryUse::default());
         if savings.iter().any(|saving| saving.is_untraced) {

@@ -24,6 +24,26 @@ const SMALL_INDEX: u32 = 256 << 10;
 /// More small index files call for a prune. That also frees what earlier prunes have left, such as packs that were too young.
 const MAX_SMALL_INDEXES: usize = 12;
 
+/// The IDs of those of our snapshots that a retention does not keep.
+pub(crate) fn expired<'a>(
+    retention: &Retention,
+    own: impl Iterator<Item = &'a SnapshotFile>,
+    now: Timestamp,
+) -> BTreeSet<String> {
+    let all = in_order(own);
+
+    // A repair gives a snapshot another ID, and the cluster still holds it by an earlier one.
+    let is_held = |one: &&model::Snapshot| {
+        let mut former = one.values(model::SnapshotTag::FormerId);
+        former.any(|id| retention.protected.iter().any(|held| held == id))
+    };
+    let repaired = all.iter().filter(is_held).map(|one| one.id.clone());
+
+    let mut retention = retention.clone();
+    retention.protected.extend(repaired);
+    retention.old(&all, now)
+}
+
 /// True if an old snapshot has a tree that no remaining snapshot has.
 fn frees_trees(snapshots: &[SnapshotFile], old: &BTreeSet<String>) -> bool {
     let is_old = |file: &SnapshotFile| old.contains(file.id.to_hex().as_str());
@@ -62,20 +82,7 @@ impl Opened {
                 ..Forgotten::default()
             });
         }
-        self.remove_chosen(retention.days, |files| {
-            let all = in_order(files.iter());
-
-            // A repair gives a snapshot another ID, and the cluster still holds it by an earlier one.
-            let is_held = |one: &&model::Snapshot| {
-                let mut former = one.values(model::SnapshotTag::FormerId);
-                former.any(|id| retention.protected.iter().any(|held| held == id))
-            };
-            let repaired = all.iter().filter(is_held).map(|one| one.id.clone());
-
-            let mut retention = retention.clone();
-            retention.protected.extend(repaired);
-            retention.old(&all, now)
-        })
+        self.remove_chosen(retention.days, |files| expired(retention, files.iter(), now))
     }
 
     /// The same for the snapshots with these IDs, unless other programs made them.

@@ -60,6 +60,13 @@ impl Opened {
         self.repository.config().id.to_hex().to_string()
     }
 
+    /// Keeps the small files of an old repository below `folder`, for later jobs.
+    #[must_use]
+    pub fn cached_in(self, folder: &std::path::Path) -> Self {
+        self.storage.cache.keep_in(folder.join(self.id()));
+        self
+    }
+
     /// Another handle, for the calls of `rustic_core` that consume theirs or write packs. It derives no key, so it is cheap.
     pub(crate) fn reopen(&self) -> Result<Repository<OpenStatus>, Error> {
         let key = Credentials::Masterkey(self.repository.key());
@@ -152,7 +159,7 @@ pub(crate) fn prepare_files(files: Box<dyn Files>, name: &str, report: Report) -
 
 fn unopened(storage: &Arc<Storage>, report: &Report) -> Result<Repository<()>, Error> {
     let backends = RepositoryBackends::new(storage.clone(), None);
-    // rustic's cache is on disk, and would wear the board's card.
+    // rustic's cache has no bound, and takes a block of the card for each small file.
     let options = RepositoryOptions::default().no_cache(true);
     Repository::new_with_progress(&options, &backends, report.clone()).map_err(|error| storage.failed(&error))
 }

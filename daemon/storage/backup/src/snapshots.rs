@@ -80,10 +80,18 @@ impl Opened {
 
     /// The snapshots, and the files that can't be read as snapshots.
     pub(crate) fn snapshot_files(&self) -> Result<(Vec<SnapshotFile>, Listing), Error> {
+        self.snapshot_files_where(|_| true)
+    }
+
+    /// The same without the snapshots that are not `wanted`: an old repository has tens of thousands.
+    pub(crate) fn snapshot_files_where(
+        &self,
+        wanted: impl Fn(&SnapshotFile) -> bool,
+    ) -> Result<(Vec<SnapshotFile>, Listing), Error> {
         let (mut files, mut failed) = (Vec::new(), BTreeSet::new());
         for (id, _) in self.storage.list_and_prefetch(Kind::Snapshot)? {
             match self.snapshot_file(id) {
-                Ok(file) => files.push(file),
+                Ok(file) => files.extend(Some(file).filter(&wanted)),
                 Err(_) => {
                     self.storage.tolerate()?;
                     failed.insert(id);

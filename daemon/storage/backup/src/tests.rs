@@ -5,6 +5,7 @@ mod audits;
 mod damage;
 mod locks;
 mod moments;
+mod old_repositories;
 mod pauses;
 mod reads;
 mod relocation;

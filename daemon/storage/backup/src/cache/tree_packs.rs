@@ -75,6 +75,21 @@ impl TreePacks {
         }
     }
 
+    /// The number of announced packs.
+    pub fn count(&self) -> usize {
+        self.state.lock().sizes.len()
+    }
+
+    /// The size of an announced pack.
+    pub fn size(&self, pack: &Id) -> Option<u32> {
+        self.state.lock().sizes.get(pack).copied()
+    }
+
+    /// Keeps the next miss from fetching other packs too.
+    pub fn expect_few_misses(&self) {
+        self.state.lock().small_misses = 0;
+    }
+
     pub fn offer(&self, pack: &Id, offset: u32, content: &[u8]) {
         let mut state = self.state.lock();
         let has_room = state.bytes + content.len() <= state.capacity as usize;

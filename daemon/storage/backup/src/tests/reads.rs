@@ -28,7 +28,7 @@ impl<F: Fn(Kind, Bytes) -> IoResult<Bytes> + Send + Sync + 'static> Files for Li
     }
 }
 
-fn open_through(
+pub(super) fn open_through(
     board: &Board,
     line: impl Fn(Kind, Bytes) -> IoResult<Bytes> + Send + Sync + 'static,
 ) -> Opened {
