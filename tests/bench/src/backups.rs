@@ -5,10 +5,12 @@ pub mod pauses;
 pub mod photos;
 pub mod restore;
 pub mod writer;
+pub mod years;
 
 mod databases;
 mod files;
 mod freezer;
+mod history;
 mod line;
 mod restic;
 mod server;

@@ -8,14 +8,16 @@ use clap::{ArgGroup, Parser};
 use lab::Lab;
 use std::time::Duration;
 
-use backups::{library, pauses, photos, restore, writer};
+use backups::{library, pauses, photos, restore, writer, years};
 use system::System;
 use table::Table;
 
 mod backups;
 mod bare;
+mod churn;
 mod downloads;
 mod failover;
+mod idle;
 mod lists;
 mod many;
 mod measure;
@@ -38,7 +40,9 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 Examples:
   cargo lab bench                                   all, about twelve minutes
   cargo lab bench -- --only bramble --rounds 5      no Swarm beside it, more rounds
-  cargo lab bench -- --idle 600                     ten idle minutes
+  cargo lab bench -- --idle-apps 600                ten idle minutes without apps and with 24, then a power cut
+  cargo lab bench -- --churn 5000 --only bramble    the memory of a board on which 5,000 services come and go
+  cargo lab bench -- --years                        a night's backup after three years of nights, beside restic
   cargo lab bench -- --failover                     only the loss of a board
   cargo lab bench -- --backups                      how long a backup pauses a writer, with and without 100,000 files
   cargo lab bench -- --photos                       backups, a restore and a move of 1 GB, beside restic
@@ -97,6 +101,15 @@ struct Arguments {
     /// Measure only how long a lost board's tasks take to run elsewhere
     #[arg(long, conflicts_with_all = ["replicas", "idle", "pull", "other"])]
     failover: bool,
+    /// Watch idle boards for so many seconds instead, without apps and with 24, and then cut the power
+    #[arg(long, value_name = "SECONDS", conflicts_with_all = ["replicas", "idle", "pull", "failover", "other"])]
+    idle_apps: Option<u64>,
+    /// Measure a board's memory while so many services come and go instead
+    #[arg(long, value_name = "SERVICES", conflicts_with_all = ["replicas", "idle", "rounds", "pull", "failover", "idle_apps", "other"])]
+    churn: Option<usize>,
+    /// Measure a night's backup after three years of nights beside restic instead
+    #[arg(long, group = "other")]
+    years: bool,
     /// Measure the proxy of routes beside Caddy and Traefik instead
     #[arg(long, group = "other")]
     routes: bool,
@@ -152,6 +165,23 @@ fn main() -> Result<()> {
     } else if arguments.library {
         on_boards(1, &library::COLUMNS, |lab, tell| {
             library::beside_restic(lab, arguments.rounds, tell)
+        })
+    } else if arguments.years {
+        on_boards(1, &library::COLUMNS[..2], |lab, tell| {
+            years::all(lab, arguments.rounds, tell)
+        })
+    } else if let Some(seconds) = arguments.idle_apps {
+        beside_swarm(&arguments, |systems, tell| {
+            idle::all(systems, Duration::from_secs(seconds), arguments.rounds, tell)
+        })
+    } else if let Some(services) = arguments.churn {
+        beside_swarm(&arguments, |systems, tell| {
+            for (column, system) in systems.iter().enumerate() {
+                let lab = system.up(1)?;
+                churn::all(&lab, services, |what, value| tell(column, what, value))?;
+                lab.down()?;
+            }
+            Ok(())
         })
     } else if arguments.large_library {
         on_boards(1, &["Bramble"], library::tenfold)
@@ -210,6 +240,21 @@ fn beside_others(arguments: &Arguments) -> Result<()> {
     }
     println!("\n{table}");
     Ok(())
+}
+
+/// Tabulates a measurement of Bramble and Docker Swarm, or of the one that the arguments name.
+fn beside_swarm(
+    arguments: &Arguments,
+    measure: impl FnOnce(&[System], Tell<'_>) -> Result<()>,
+) -> Result<()> {
+    let systems = match arguments.only {
+        Some(System::Containerd) => anyhow::bail!("bare containerd has no services: choose bramble or swarm"),
+        Some(only) => vec![only],
+        None => vec![System::Bramble, System::Swarm],
+    };
+    let names: Vec<String> = systems.iter().map(ToString::to_string).collect();
+    let columns: Vec<&str> = names.iter().map(String::as_str).collect();
+    tabulate(&columns, |tell| measure(&systems, tell))
 }
 
 /// Takes a figure for a column and a row.

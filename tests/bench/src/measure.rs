@@ -119,7 +119,8 @@ fn workers(lab: &Lab, mut tell: impl FnMut(&str, String)) -> Result<()> {
     remove(lab, "ten")
 }
 
-fn spec(name: &str, replicas: usize, image: &str, networks: &Value) -> Value {
+/// A service whose tasks sleep.
+pub fn spec(name: &str, replicas: usize, image: &str, networks: &Value) -> Value {
     json!({
         "Name": name,
         "Mode": { "Replicated": { "Replicas": replicas } },

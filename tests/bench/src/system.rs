@@ -24,15 +24,20 @@ impl fmt::Display for System {
 impl System {
     /// Boards that all see each other. With Docker Swarm each is a manager; Bramble has three managers on three to six boards.
     pub fn up(self, boards: usize) -> Result<Lab> {
+        self.up_as("bench", boards)
+    }
+
+    /// The same beside other labs.
+    pub fn up_as(self, name: &str, boards: usize) -> Result<Lab> {
         match self {
-            System::Bramble | System::Containerd => Lab::up("bench", boards),
+            System::Bramble | System::Containerd => Lab::up(name, boards),
             System::Swarm => {
                 let options = Options {
                     daemon: lab::engine(|what| println!("{what}"))?,
                     by_hand: true,
                     ..Options::new(boards)
                 };
-                let lab = Lab::owned("bench-swarm", options)?;
+                let lab = Lab::owned(&format!("{name}-swarm"), options)?;
                 lab.start_all()?;
                 form(&lab)?;
                 lab.ready()?;

@@ -414,6 +414,11 @@ impl Board {
 
 /// Asks a web server from inside of a namespace.
 pub(crate) fn get(netns: &str, to: SocketAddr, path: &str) -> Result<Response> {
+    get_by_name(netns, to, &to.to_string(), path)
+}
+
+/// The same with a host name in the request.
+pub(crate) fn get_by_name(netns: &str, to: SocketAddr, host: &str, path: &str) -> Result<Response> {
     let stream = net::connect(netns, to, CALL_TIMEOUT)?;
-    Request::new("GET", &to.to_string(), path).send(stream)
+    Request::new("GET", host, path).send(stream)
 }

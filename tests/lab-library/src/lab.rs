@@ -206,6 +206,14 @@ impl Lab {
         board::get(&self.name.switch(), to, path)
     }
 
+    /// The same for the front page of a route.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub fn get_route(&self, to: SocketAddr, host: &str) -> Result<Response> {
+        board::get_by_name(&self.name.switch(), to, host, "/")
+    }
+
     /// Asks web servers over and over, in turn, from the switch, until [`Load::stop`].
     ///
     /// # Errors

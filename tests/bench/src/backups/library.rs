@@ -17,8 +17,8 @@ use crate::Tell;
 use crate::measure::cost;
 
 pub const COLUMNS: [&str; 3] = ["Bramble", "restic", "ratio"];
-const BRAMBLE: usize = 0;
-const RESTIC: usize = 1;
+pub(super) const BRAMBLE: usize = 0;
+pub(super) const RESTIC: usize = 1;
 const RATIO: usize = 2;
 
 const LIBRARY_FILES: usize = 30_000;
@@ -45,15 +45,15 @@ pub fn tenfold(lab: &Lab, tell: Tell<'_>) -> Result<()> {
     check_equal(&data, &data_of(board, "restored"))
 }
 
-struct Bench<'a, 'tell> {
-    lab: &'a Lab,
-    server: Server,
-    tell: Tell<'tell>,
+pub(super) struct Bench<'a, 'tell> {
+    pub lab: &'a Lab,
+    pub server: Server,
+    pub tell: Tell<'tell>,
 }
 
 impl<'a, 'tell> Bench<'a, 'tell> {
     fn start(lab: &'a Lab, tell: Tell<'tell>) -> Result<Self> {
-        let server = Server::start(lab)?;
+        let server = Server::start(lab, false)?;
         Ok(Self { lab, server, tell })
     }
 
@@ -112,7 +112,12 @@ impl<'a, 'tell> Bench<'a, 'tell> {
         Ok(theirs)
     }
 
-    fn measure(&mut self, column: usize, row: &str, work: impl FnOnce() -> Result<()> + Send) -> Result<f64> {
+    pub fn measure(
+        &mut self,
+        column: usize,
+        row: &str,
+        work: impl FnOnce() -> Result<()> + Send,
+    ) -> Result<f64> {
         self.server.line.take_traffic();
         let usage = Usage::of(self.lab.board(1), work)?;
         let traffic = self.server.line.take_traffic();
@@ -133,7 +138,7 @@ impl<'a, 'tell> Bench<'a, 'tell> {
 }
 
 /// Runs the schedule's operation: a check, backups of all volumes and of the cluster, and a prune.
-fn night(board: &Board) -> Result<()> {
+pub(super) fn night(board: &Board) -> Result<()> {
     run_backup(board, &json!({ "Nightly": true }))
 }
 

@@ -21,7 +21,7 @@ pub enum Program {
 
 /// Makes a first backup and `rounds` more, at `rate` transactions a second.
 pub fn all(lab: &Lab, program: Program, rate: u32, rounds: usize, tell: Tell<'_>) -> Result<()> {
-    let (board, server) = (lab.board(1), Server::start(lab)?);
+    let (board, server) = (lab.board(1), Server::start(lab, false)?);
     let repository = server.init(board, NAME)?;
     let mut database: Box<dyn Database + '_> = match program {
         Program::Postgresql => Box::new(Postgresql::start(lab, rate)?),

@@ -2,28 +2,50 @@
 
 use anyhow::Result;
 use lab::ask::words;
-use lab::{Board, Lab};
+use lab::{Board, Lab, Repository};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::server::Server;
 
 pub struct Restic<'a> {
     board: &'a Board,
     program: PathBuf,
     location: String,
     cache: PathBuf,
+    password: String,
 }
 
 impl<'a> Restic<'a> {
     /// Creates a repository.
     pub fn init(lab: &'a Lab, location: String) -> Result<Self> {
-        let restic = Self {
+        let restic = Self::at(lab, location, "bench")?;
+        restic.run(&lab.name().dir(), "init")?;
+        Ok(restic)
+    }
+
+    /// Takes a copy of one of Bramble's repositories on the same server.
+    pub fn on_copy_of(lab: &'a Lab, server: &Server, repository: &Repository) -> Result<Self> {
+        let copy = repository.folder().with_extension("restic");
+        lab::run(
+            Command::new("cp")
+                .arg("--archive")
+                .args([repository.folder(), &copy]),
+        )
+        .ok()?;
+        let name = copy.file_name().unwrap_or_default().to_string_lossy();
+        Self::at(lab, server.location(&name), repository.key())
+    }
+
+    fn at(lab: &'a Lab, location: String, password: &str) -> Result<Self> {
+        Ok(Self {
+            password: password.to_owned(),
             board: lab.board(1),
             program: lab::packages::debian("restic")?.join("usr/bin/restic"),
             location,
             cache: lab.name().dir().join("restic-cache"),
-        };
-        restic.run(&lab.name().dir(), "init")?;
-        Ok(restic)
+        })
     }
 
     pub fn backup(&self, data: &Path) -> Result<()> {
@@ -38,6 +60,20 @@ impl<'a> Restic<'a> {
         self.run(data, "forget --keep-last=1 --prune")
     }
 
+    /// The same for a large repository, with a run of restic for each group of volumes.
+    pub fn night_of_years(&self, groups: &[&[PathBuf]], is_append_only: bool) -> Result<()> {
+        let root = Path::new("/");
+        self.run(root, "check --with-cache --read-data-subset=1/30")?;
+        for volumes in groups {
+            let paths: Vec<_> = volumes.iter().map(|path| path.to_string_lossy()).collect();
+            self.run(root, &format!("backup {}", paths.join(" ")))?;
+        }
+        match is_append_only {
+            true => Ok(()),
+            false => self.run(root, "forget --keep-daily=14 --prune"),
+        }
+    }
+
     /// Restores the last backup into a new folder.
     pub fn restore(&self, target: &Path) -> Result<()> {
         fs::create_dir(target)?;
@@ -49,6 +85,8 @@ impl<'a> Restic<'a> {
         command.arg(folder).arg(&self.program);
         command.args(["--quiet", "--repo", &self.location, "--cache-dir"]);
         command.arg(&self.cache).args(words(line));
-        lab::run(command.env("RESTIC_PASSWORD", "bench")).ok().map(drop)
+        lab::run(command.env("RESTIC_PASSWORD", &self.password))
+            .ok()
+            .map(drop)
     }
 }

@@ -21,14 +21,15 @@ pub struct Server {
 }
 
 impl Server {
-    pub fn start(lab: &Lab) -> Result<Self> {
+    pub fn start(lab: &Lab, is_append_only: bool) -> Result<Self> {
         let program = lab::packages::debian("restic-rest-server")?.join("usr/bin/restic-rest-server");
         let folder = lab.name().dir().join("repositories");
-        fs::create_dir(&folder)?;
+        fs::create_dir_all(&folder)?;
         let listener = lab.listen()?;
         let (address, far_end) = (listener.local_addr()?, lab.listen()?.local_addr()?);
         let log = fs::File::create(lab.name().logs().join("rest-server.log"))?;
         let mut command = Command::new(program);
+        command.args(is_append_only.then_some("--append-only"));
         command.args(["--no-auth", &format!("--listen={far_end}"), "--path"]);
         command.arg(&folder).stdout(log.try_clone()?).stderr(log);
         let (process, line) = lab.on_switch(move || {

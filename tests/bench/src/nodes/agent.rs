@@ -29,8 +29,8 @@ use tokio_stream::wrappers::ReceiverStream;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(3));
 /// A session that lasts this long resets the backoff, as a real agent's does.
 const STABLE: Duration = Duration::from_secs(8);
-/// For a connection and its handshake, as a real agent's.
-const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
+/// For a connection and its handshake at the usual pace, as a real agent's.
+const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 const PORT: u16 = 2377;
 
 /// What all agents share.
@@ -127,7 +127,8 @@ impl Agent {
         *self.shared.last_error.lock() = format!("{error:#}");
         let managers = &self.shared.managers;
         self.manager = managers[rand::random_range(..managers.len())];
-        sleep(backoff.advance().mul_f64(rand::random_range(0.5..1.0))).await;
+        let delay = backoff.advance().mul_f64(rand::random_range(0.5..1.0));
+        sleep(delay + self.pace.spread().mul_f64(rand::random())).await;
     }
 
     /// Like a real agent, calls the other managers without a backoff if the chosen one refuses the connection.
@@ -144,7 +145,9 @@ impl Agent {
             }
             bail!("no manager accepts connections")
         });
-        timeout(DIAL_TIMEOUT, dialing).await.context("connecting")?
+        timeout(self.pace.scale(DIAL_TIMEOUT), dialing)
+            .await
+            .context("connecting")?
     }
 
     fn name(&self) -> String {
