@@ -13,11 +13,12 @@ const MARKER: &str = "reset";
 const KEYS: [&str; 4] = ["set-aside", "joining", "alerts.json", "join-key.json"];
 
 /// What a reset erases beside the membership. The card's repairs, its data disks and the join key stay.
-const CONTENTS: [&str; 14] = [
+const CONTENTS: [&str; 15] = [
     "set-aside",
     "joining",
     "alerts.json",
     "app-stores",
+    "backup-cache",
     "backup-checkpoint.json",
     "board.json",
     "containers",

@@ -23,7 +23,7 @@ const FIRST: u32 = 1;
 /// The store's folder, and its newest format.
 const STORE: (&str, u32) = ("raft", store::JOURNAL);
 /// Files and folders of the state folder, and the newest format that this release reads.
-const KNOWN: [(&str, u32); 25] = [
+const KNOWN: [(&str, u32); 26] = [
     ("board.json", 1),
     ("node.json", 1),
     ("join-key.json", 1),
@@ -43,6 +43,7 @@ const KNOWN: [(&str, u32); 25] = [
     ("containerd.json", 1),
     ("alerts.json", 1),
     ("removed-images.json", 1),
+    ("backup-cache", 1),
     ("backup-checkpoint.json", 1),
     ("set-aside", 1),
     ("history", 1),

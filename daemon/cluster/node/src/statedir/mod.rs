@@ -17,6 +17,7 @@
 //! | `alerts.json` | the targets of alerts, for the time without a leader, and what this board has sent to them | the crate `controllers` |
 //! | `removed-images.json` | written by 1af505fb; removed once the store has its entries | the crate `controllers` |
 //! | `app-stores/` | a manager's copies of app stores; fetched again if damaged | the crate `catalog` |
+//! | `backup-cache/` | small files of old backup repositories, still encrypted; fetched again if damaged | the crate `backup` |
 //! | `backup-checkpoint.json` | the volumes that a running backup has saved; ignored if unreadable | the crate `controllers` |
 //! | `history/` | events, conditions, usage figures, and the last log lines | the crate `history` |
 //! | `reset` | the marker of a reset that the next start carries out | [`erase`] |
