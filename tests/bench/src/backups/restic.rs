@@ -9,6 +9,8 @@ use std::process::Command;
 
 use super::server::Server;
 
+const FORGET: &str = "forget --keep-daily=14 --prune";
+
 pub struct Restic<'a> {
     board: &'a Board,
     program: PathBuf,
@@ -36,6 +38,12 @@ impl<'a> Restic<'a> {
         .ok()?;
         let name = copy.file_name().unwrap_or_default().to_string_lossy();
         Self::at(lab, server.location(&name), repository.key())
+    }
+
+    /// Removes the old snapshots of one of Bramble's repositories, without its server.
+    pub fn prune_on_disk(lab: &'a Lab, repository: &Repository) -> Result<()> {
+        let restic = Self::at(lab, repository.folder().display().to_string(), repository.key())?;
+        restic.run(repository.folder(), &format!("--no-cache {FORGET}"))
     }
 
     fn at(lab: &'a Lab, location: String, password: &str) -> Result<Self> {
@@ -70,7 +78,7 @@ impl<'a> Restic<'a> {
         }
         match is_append_only {
             true => Ok(()),
-            false => self.run(root, "forget --keep-daily=14 --prune"),
+            false => self.run(root, FORGET),
         }
     }
 

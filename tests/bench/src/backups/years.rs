@@ -32,7 +32,10 @@ pub fn all(lab: &Lab, rounds: usize, tell: Tell<'_>) -> Result<()> {
     for (kind, is_append_only) in [("append-only", true), ("pruned", false)] {
         let server = Server::start(lab, is_append_only)?;
         let repository = server.init(board, kind)?;
-        write_history(board, &repository, is_append_only)?;
+        write_history(board, &repository)?;
+        if !is_append_only {
+            Restic::prune_on_disk(lab, &repository)?;
+        }
         let restic = Restic::on_copy_of(lab, &server, &repository)?;
 
         let mut bench = Bench {
@@ -92,7 +95,7 @@ fn live_a_day(board: &Board, day: &str) -> Result<()> {
 }
 
 /// Each night has a job for the volumes, and a job for the cluster.
-fn write_history(board: &Board, repository: &Repository, is_append_only: bool) -> Result<()> {
+fn write_history(board: &Board, repository: &Repository) -> Result<()> {
     let swarm = board.api("GET", "/swarm", None)?.ok()?.json()?;
     let tags = [SnapshotTag::Cluster.with(swarm["ID"].as_str().context("the cluster has no ID")?)];
     let (mut history, mut days) = (History::open(repository)?, Vec::new());
@@ -120,8 +123,5 @@ fn write_history(board: &Board, repository: &Repository, is_append_only: bool) -
         history.end_job()?;
     }
 
-    if !is_append_only {
-        repository.restic(&["forget", "--keep-daily=14", "--prune"])?;
-    }
     Ok(())
 }
