@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 /// A reason for a loop's next pass.
 #[derive(Clone, Copy, Debug)]
 pub enum Input {
-    /// The loop has waited for so many seconds.
+    /// The loop has waited for about so many seconds.
     Seconds(u64),
     /// The node's state, such as active or locked.
     NodeState,

@@ -2,6 +2,7 @@
 
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
+use std::sync::LazyLock;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -35,6 +36,16 @@ pub fn changes_of<T: Send + Sync + 'static, Part: PartialEq + Send + Sync + 'sta
     stream::unfold((value, known), next).boxed()
 }
 
+/// Rounds a longer interval, so that it ends at a whole second of the daemon's life: all loops that are due then share one wake-up.
+fn aligned(interval: Duration) -> Duration {
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let (second, age) = (Duration::from_secs(1), START.elapsed());
+    match interval > second {
+        true => Duration::from_secs((age + interval + second / 2).as_secs()) - age,
+        false => interval,
+    }
+}
+
 /// All inputs of a loop.
 pub struct Inputs {
     changes: Changes,
@@ -64,7 +75,7 @@ impl Inputs {
         if self.busy_until > Instant::now() + MIN_PERIOD * BURST {
             sleep_until(self.busy_until - MIN_PERIOD * BURST).await;
         }
-        let limit = limit.into_iter().chain(self.interval).min();
+        let limit = limit.into_iter().chain(self.interval.map(aligned)).min();
         tokio::select! {
             _ = self.changes.next() => {}
             () = sleep(limit.unwrap_or_default()), if limit.is_some() => {}
@@ -98,6 +109,22 @@ mod tests {
 
         Inputs::new(Vec::new(), Some(SECOND)).changed().await;
         assert!((100..300).contains(&*passes.borrow()), "{}", *passes.borrow());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn loops_with_intervals_wake_together() {
+        let mut ends = Vec::new();
+        for seconds in [3, 5, 10] {
+            Inputs::new(Vec::new(), Some(seconds * SECOND)).changed().await;
+            ends.push(Instant::now());
+            sleep(SECOND / 3).await;
+        }
+
+        // Timers have whole milliseconds.
+        for end in &ends[1..] {
+            let offset = (*end - ends[0] + SECOND / 100).subsec_millis();
+            assert!(offset < 20, "{offset}");
+        }
     }
 
     #[tokio::test(start_paused = true)]
