@@ -164,7 +164,8 @@ impl Cache {
             && let Some((packs, quarantined)) =
                 self.cipher.get().and_then(|cipher| summary::read(cipher, sealed))
         {
-            for pack in packs.iter().filter(|pack| pack.has_trees && !pack.is_marked) {
+            // A prune also reads trees from the packs that the last prune has marked.
+            for pack in packs.iter().filter(|pack| pack.has_trees) {
                 self.trees.announce(pack.id, pack.size);
             }
             self.quarantined.lock().extend(quarantined);

@@ -93,6 +93,26 @@ fn requests_do_not_grow_with_the_folders() {
 }
 
 #[test]
+fn requests_of_a_prune_do_not_grow_with_the_trees_that_the_last_prune_has_repacked() {
+    let (board, id) = with_library(FOLDERS);
+    for number in 0..FOLDERS / 2 {
+        fs::write(board.path(&format!("db/_data/{number}/photo")), noise(500)).unwrap();
+    }
+    board.save();
+    let opened = board.open();
+    opened
+        .storage
+        .discard(Kind::Snapshot, &id.parse().unwrap())
+        .unwrap();
+    opened.prune(0, true).unwrap();
+    let packs = board.open().indexed_packs().unwrap().0;
+    assert!(packs.iter().any(|pack| pack.has_trees && pack.is_marked));
+
+    let reads = pack_reads(&board, |opened| opened.prune(0, true).unwrap());
+    assert!(reads < 10, "{reads}");
+}
+
+#[test]
 fn a_prune_walks_the_trees_only_for_a_reason() {
     let (board, _) = with_library(3);
     let opened = board.open();
