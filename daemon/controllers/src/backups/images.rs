@@ -33,7 +33,7 @@ pub(super) async fn save(
     if own.is_empty() {
         return Ok(());
     }
-    let all: Vec<Snapshot> = process::run(&repository.job(Work::List), "", lines).await?;
+    let all: Vec<Snapshot> = process::run(&repository.job(Work::ListCached), "", lines).await?;
     let cluster = Snapshot {
         tags: template.tags.clone(),
         ..Snapshot::default()

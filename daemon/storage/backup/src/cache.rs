@@ -31,6 +31,10 @@ use tree_packs::TreePacks;
 /// The bytes of snapshot files and index files that are kept. None is evicted: readers go through all of them in turn.
 const FILE_BYTES: usize = 12 << 20;
 
+/// The packs whose trees a backup reads from the repository, whatever the card has. Only a volume with folders of more nights gets the
+/// rest from the card, and relies on the nightly check for those trees as it does for their data.
+const VERIFIED_PACKS: usize = 64;
+
 #[derive(Default)]
 struct WholeFiles {
     contents: HashMap<Id, Bytes>,
@@ -49,6 +53,8 @@ pub(crate) struct Cache {
     card: OnceLock<CardCache>,
     /// True once the job has asked for what the repository has now.
     bypasses_card: AtomicBool,
+    /// See [`Self::verify_trees`].
+    verified_packs: Mutex<Option<HashSet<Id>>>,
 }
 
 impl Cache {
@@ -67,6 +73,20 @@ impl Cache {
 
     pub fn uses_card(&self) -> bool {
         self.card().is_some()
+    }
+
+    /// Reads trees from the repository and not from the card, as a new snapshot will refer to them: a damaged tree must be stored again.
+    pub fn verify_trees(&self) {
+        self.verified_packs.lock().get_or_insert_default();
+    }
+
+    fn is_verified(&self, pack: &Id) -> bool {
+        self.verified_packs.lock().as_mut().is_some_and(|packs| {
+            if packs.len() < VERIFIED_PACKS {
+                packs.insert(*pack);
+            }
+            packs.contains(pack)
+        })
     }
 
     /// Removes damaged files from the card.
@@ -191,12 +211,14 @@ impl Cache {
                 .is_some_and(|cipher| cipher.open(sealed).is_some())
         };
         let shelf = self.shelf_for_trees_of(pack);
+        let is_verified = shelf.is_some() && self.is_verified(pack);
+        let shelf = shelf.filter(|_| !is_verified);
         if let Some(sealed) = shelf.and_then(|shelf| shelf.get(&(*pack, offset), is_intact)) {
             return Ok(sealed);
         }
 
-        // The card has what earlier walks needed, so other packs are likely to be of no use.
-        if shelf.is_some_and(|shelf| shelf.inherited >= MIN_FILES) {
+        // Most packs of an old repository are of no use to this walk, or the card has their trees.
+        if is_verified || shelf.is_some_and(|shelf| shelf.inherited >= MIN_FILES) {
             self.trees.expect_few_misses();
         }
         if let Some(sealed) = self.trees.read(files, pack, offset, length)?

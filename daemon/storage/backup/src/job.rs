@@ -62,7 +62,7 @@ impl Job {
     fn cache(&self) -> Option<&std::path::Path> {
         let is_repeated = matches!(
             self.work,
-            Work::List
+            Work::ListCached
                 | Work::Save(_)
                 | Work::SaveMoment(_)
                 | Work::SaveStream(_)
@@ -84,6 +84,8 @@ pub enum Work {
     Access,
     /// Lists snapshots.
     List,
+    /// The same with the cache, so a snapshot may be listed whose file is damaged. No restore must be chosen by this list.
+    ListCached,
     /// Saves a folder.
     Save(Saving),
     /// Saves folders at one moment. After their first pass, each message is an [`Order`], and is answered.
@@ -318,7 +320,7 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
             place: job.place.name.clone(),
             reason: error.to_string(),
         })?,
-        Work::List => json!(opened()?.snapshots()?),
+        Work::List | Work::ListCached => json!(opened()?.snapshots()?),
         Work::Save(saving) => json!(opened()?.save(saving)?),
         Work::SaveMoment(savings) => json!(obey(opened()?.begin_moment(savings.clone())?, &messages)?),
         // The daemon reads no progress while it writes the stream.
@@ -422,5 +424,27 @@ fn yield_to_others() {
         let last = (0..CpuSet::MAX_CPU).rev().filter(|cpu| all.is_set(*cpu));
         last.take(PROCESSORS).for_each(|cpu| some.set(cpu));
         let _ = sched_setaffinity(Some(getpid()), &some);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_restore_is_chosen_from_the_snapshots_that_the_server_has() {
+        let job = |work| Job {
+            place: Place {
+                name: "nas".to_owned(),
+                way: Way::Rest("http://nas/".to_owned(), None),
+                access: Default::default(),
+            },
+            key: String::new(),
+            spare: None,
+            cache: Some("cache".into()),
+            work,
+        };
+        assert!(job(Work::List).cache().is_none());
+        assert!(job(Work::ListCached).cache().is_some());
     }
 }

@@ -16,8 +16,10 @@ use rustic_core::Id;
 use rustic_core::jiff::Timestamp;
 use std::collections::{BTreeMap, HashSet};
 
-/// Each of the three groups of files gets about so many requests a night, unless [`MAX_NIGHTS`] calls for more.
-const NIGHTLY_FILES: u64 = 40;
+/// Needed metadata and needed data each get up to about so many requests a night, unless [`MAX_NIGHTS`] calls for more.
+const NIGHTLY_FILES: u64 = 80;
+/// The same for the other packs.
+const NIGHTLY_UNNEEDED: u64 = 40;
 /// Cycles for many small files. Each divides the next, so no file misses its turn when its cycle changes.
 const CYCLES: [u64; 4] = [1, 3, 15, MAX_NIGHTS];
 
@@ -50,7 +52,9 @@ impl Groups {
             fitting.unwrap_or(MAX_NIGHTS)
         };
         let by_size = nights_for(total_bytes);
-        let rounds = wanted(&self.unneeded).div_ceil(MAX_NIGHTS).next_power_of_two();
+        let rounds = (self.unneeded.len() as u64)
+            .div_ceil(NIGHTLY_UNNEEDED * MAX_NIGHTS)
+            .next_power_of_two();
         let cycles = [
             (bounded(&self.metadata), self.metadata),
             (bounded(&self.data).max(by_size), self.data),

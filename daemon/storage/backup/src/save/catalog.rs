@@ -92,6 +92,7 @@ pub(crate) struct Catalog {
 impl Catalog {
     /// The caller holds a lock on the repository.
     pub fn new(opened: &Opened) -> Result<Self, Error> {
+        opened.storage.cache.verify_trees();
         let index = Index::read(opened).or_else(|_| {
             opened.storage.tolerate()?;
             opened.patch_index_in_memory()?;

@@ -48,7 +48,25 @@ fn a_night_does_not_read_the_files_of_all_earlier_nights() {
 
     let (checked, reads) = check(&board, 0);
     assert_eq!(checked.damage, [""; 0]);
-    assert!(reads < NIGHTS / 2, "{reads}");
+    assert!(reads < NIGHTS, "{reads}");
+}
+
+#[test]
+fn a_backup_stores_a_tree_again_that_only_the_cache_has_intact() {
+    let board = after_many_nights();
+    let save = || counted(&board, |opened| opened.save(&board.saving()).unwrap()).0;
+    save();
+    save();
+    assert_eq!(check(&board, 0).0.damage, [""; 0]);
+    assert_eq!(save().added, 0);
+
+    for pack in board.open().indexed_packs().unwrap().0 {
+        if pack.has_trees {
+            let file = board.path("disk").join(folder::layout(Kind::Pack, &pack.id));
+            fs::write(file, noise(pack.size as usize)).unwrap();
+        }
+    }
+    assert!(save().added > 0);
 }
 
 #[test]
