@@ -40,6 +40,7 @@ pub(crate) struct Engine {
     pub logs: Logs,
     pub events: Arc<EventLog>,
     pub health: HealthStatuses,
+    pub pause_counts: crate::pause_counts::PauseCounts,
     pub execs: ExecStore,
     pub holds: Holds,
     pub locks: ContainerLocks,

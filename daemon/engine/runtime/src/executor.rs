@@ -112,6 +112,7 @@ impl Runtime {
             logs: Logs::start(ExitStatus::exists),
             events,
             health: HealthStatuses::default(),
+            pause_counts: Default::default(),
             execs: ExecStore::default(),
             holds: Holds::default(),
             locks: ContainerLocks::default(),

@@ -37,6 +37,7 @@ mod oci;
 mod oci_runtime;
 mod oom;
 mod oom_score;
+mod pause_counts;
 mod paused;
 mod probe;
 mod recovery;

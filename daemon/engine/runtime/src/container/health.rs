@@ -43,11 +43,14 @@ impl Container {
                 continue;
             }
 
-            let start = Timestamp::now();
+            let (start, pauses) = (Timestamp::now(), self.engine.pause_counts.get(&self.id));
             let (age, asked) = with_age(begun, self.run_check(&check)).await;
             // No command runs in a paused container. Asking only now saves a request for each check that passes.
             let has_passed = matches!(asked, Ok(probe::Answer { code: Some(0), .. }));
-            if !has_passed && matches!(self.process().await, Ok(Some((State::Paused, _)))) {
+            if !has_passed
+                && (matches!(self.process().await, Ok(Some((State::Paused, _))))
+                    || self.engine.pause_counts.has_changed(&self.id, pauses))
+            {
                 continue;
             }
 

@@ -116,6 +116,7 @@ impl Container {
         self.engine.health.forget(&self.id);
         self.engine.execs.forget(&self.id);
         self.engine.holds.forget(&self.id);
+        self.engine.pause_counts.forget(&self.id);
         self.engine.shims.forget(&self.id);
         self.hang_watch().clear();
         errors.note(discard(self.run_folder()).await);

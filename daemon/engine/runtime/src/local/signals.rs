@@ -230,6 +230,7 @@ impl Local {
         let id = &container.id;
         let own = Container::from_local(&self.engine, container);
         let _lock = self.engine.sleep.lock(id).await;
+        let _change = self.engine.pause_counts.begin(id);
         // A process that is about to be stopped could still write.
         if own.is_asleep() {
             Box::pin(own.stop_for_sleep()).await?;
