@@ -5,7 +5,7 @@ use super::cluster::{
     wait_for_service,
 };
 use crate::elections::{is_led, vote};
-use crate::types::Vote;
+use crate::types::{LogId, Vote};
 use crate::{CommitError, Timing, Transport};
 use openraft::raft::VoteRequest;
 use std::sync::Arc;
@@ -65,14 +65,19 @@ async fn a_follower_grants_no_vote_until_it_has_found_its_leader_closed_itself()
     let [first, second, _third] = cluster.three_with(dir.path(), one_leader()).await;
     cluster.cut.lock().unwrap().insert(1);
     let known = first.raft.metrics().borrow().clone();
-    let request = VoteRequest::new(Vote::new(known.current_term + 1, 3), known.last_applied);
+    // The metrics may lag behind the follower's log.
+    let longer_log = known.last_applied.map(|id| LogId {
+        index: id.index + 100,
+        ..id
+    });
+    let request = VoteRequest::new(Vote::new(known.current_term + 1, 3), longer_log);
     let is_granted = async || vote(&second, request.clone()).await.unwrap().vote_granted;
     assert!(!is_granted().await);
 
     cluster.refused.lock().unwrap().insert((2, 1));
-    second.doubt_leader();
     let granted = async {
         while !is_granted().await {
+            second.doubt_leader();
             tokio::task::yield_now().await;
         }
     };
