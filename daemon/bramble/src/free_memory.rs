@@ -26,7 +26,7 @@ pub async fn give_back(shutdown: CancellationToken) {
     }
 }
 
-/// Keeps glibc from holding on to large pieces. These are its limits at first, but it raises them with each larger piece that is freed: then
+/// Limits glibc's arenas, and keeps glibc from holding on to large pieces. Its thresholds are these at first, but it raises them with each larger piece that is freed: then
 /// every thread may keep megabytes that `malloc_trim` does not reach. To be called before there are other threads.
 #[cfg(target_env = "gnu")]
 #[allow(unsafe_code, reason = "glibc's allocator has no safe interface")]

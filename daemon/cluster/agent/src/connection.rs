@@ -133,7 +133,7 @@ async fn reconnect(
     }
 }
 
-/// A leader that no manager's node reaches steps down, so managers never wait for their turn.
+/// The window of the reconnect jitter. Managers have none: a leader that their nodes don't reach steps down.
 fn spread(state: &SessionState) -> Duration {
     match state.role.is_some_and(|role| role.manager) {
         true => Duration::ZERO,

@@ -252,8 +252,8 @@ impl Session<'_> {
                     ));
                 }
                 let period = Duration::from_millis(u64::from(welcome.heartbeat_ms).clamp(100, 600_000));
-                // The routing mesh needs to detect dead nodes quickly, however long the leader's period is.
                 let pace = if welcome.is_own { Pace::SLOW } else { pace };
+                // The routing mesh needs to detect dead nodes quickly, however long the leader's period is.
                 self.heartbeat_period.send_replace(period.min(pace.heartbeat()));
                 self.is_own = welcome.is_own;
                 tracing::info!("session with the leader established");

@@ -7,7 +7,7 @@ use discovery::{Announcement, ClusterName, Role};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
-/// Each name costs every manager a few multicast packets every five seconds.
+/// Each name costs a manager that does not hold it a few multicast packets every five seconds.
 const MAX_NAMES: usize = 64;
 
 /// The names that this board may answer to.

@@ -113,7 +113,7 @@ pub(crate) async fn stand_when_due(
     }
 }
 
-/// Answers a candidate, or the [`question`].
+/// Handles a vote request. During the leader's lease, openraft gets the [`question`] instead, and so rejects the request.
 pub(crate) async fn vote(
     store: &Store,
     request: VoteRequest<u64>,

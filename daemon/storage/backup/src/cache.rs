@@ -31,8 +31,8 @@ use tree_packs::TreePacks;
 /// The bytes of snapshot files and index files that are kept. None is evicted: readers go through all of them in turn.
 const FILE_BYTES: usize = 12 << 20;
 
-/// The packs whose trees a backup reads from the repository, whatever the card has. Only a volume with folders of more nights gets the
-/// rest from the card, and relies on the nightly check for those trees as it does for their data.
+/// A backup bypasses the card's cache for the trees of this many small packs. Trees in further packs come from the card, and only the
+/// nightly check verifies them.
 const VERIFIED_PACKS: usize = 64;
 
 #[derive(Default)]

@@ -149,7 +149,7 @@ impl ElectionTimer {
         }
         let (shortest, longest) = self.timing.election;
         let from = if self.vote.committed {
-            // For so long after a leader's message openraft votes for nobody. Who led until now has heard no other leader yet.
+            // During the leader's lease, managers grant no vote. Who led until now has heard no other leader yet.
             heard.leader.max(self.since) + longest
         } else if stands || heard.voted == Some(self.vote) {
             self.since + ELECTION_TIMEOUT * self.elections.clamp(1, MOST_PATIENCE)
