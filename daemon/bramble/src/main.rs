@@ -2,21 +2,22 @@
 
 mod daemon;
 mod free_memory;
-mod help;
 mod list_sources;
 mod log;
 mod membership;
-mod password;
 mod restore;
 mod tcp;
 
 use anyhow::Context as _;
 use appliance::{confirm, setup, slot};
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use cli::completion;
+use clap::{Parser, Subcommand};
+use cli::program::{self, done};
+use cli::{console, help};
 use history::{Ending, History};
+use model::Hidden;
 use node::life::Next;
 use node::settings::{Config, Sources};
+use node::statedir::join_key::KeptJoinKey;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::LazyLock;
@@ -25,9 +26,13 @@ use std::sync::LazyLock;
 static VERSION: LazyLock<String> =
     LazyLock::new(|| format!("{}, commit {}", model::VERSION_LINE, env!("BUILT_COMMIT")));
 
+const OWN_COMMANDS: &str = "\
+The docker command works on any board too: docker node ls lists the boards.
+A board runs these commands by itself: daemon, setup, console, slot, confirm.";
+
 /// Use several boards as one computer, with the docker command.
 #[derive(Parser)]
-#[command(name = "bramble", version = VERSION.as_str(), after_help = help::EXAMPLES)]
+#[command(name = "bramble", version = VERSION.as_str(), after_help = help::footer(OWN_COMMANDS))]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -120,18 +125,15 @@ A card has more keys, for SSH, time zone and network: see bramble setup --help."
     /// List the addresses of boards that each discovery source sees.
     #[command(after_help = list_sources::EXAMPLES)]
     Discovery(list_sources::Arguments),
-    /// Show or change the password of the web page.
-    #[command(after_help = password::EXAMPLES)]
-    Password(password::Arguments),
     /// Bring an app, a volume or the whole cluster back from a backup.
-    #[command(after_help = restore::EXAMPLES)]
+    #[command(after_help = cli::backup::RESTORE_EXAMPLES)]
     Restore(restore::Arguments),
     /// List the memberships that this board has set aside, and resume or remove one.
     #[command(after_help = membership::EXAMPLES)]
     Membership(membership::Arguments),
-    /// Print the script that sets up Tab completion in a shell.
-    #[command(after_help = completion::EXAMPLES)]
-    Completion(completion::Arguments),
+    /// Draw this board's status screen: name, addresses, state, problems and next steps.
+    #[command(hide = true, after_help = console::EXAMPLES)]
+    Console(console::Console),
     /// Answer DNS queries of this board's tasks. The daemon starts it.
     #[command(hide = true)]
     Names,
@@ -145,31 +147,8 @@ A card has more keys, for SSH, time zone and network: see bramble setup --help."
     Ask(cli::Command),
 }
 
-/// `println!` panics once the reader of the output has gone, as `head` does. Other programs end quietly then, by SIGPIPE.
-fn end_quietly_on_closed_output() {
-    const KILLED_BY_SIGPIPE: i32 = 141;
-    let usual = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        let text = panic
-            .payload()
-            .downcast_ref::<String>()
-            .map_or("", String::as_str);
-        match text.starts_with("failed printing to stdout") && text.contains("Broken pipe") {
-            true => std::process::exit(KILLED_BY_SIGPIPE),
-            false => usual(panic),
-        }
-    }));
-}
-
-fn parse_arguments() -> Arguments {
-    let matches = help::grouped(Arguments::command()).get_matches();
-    Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
-}
-
 fn main() -> ExitCode {
-    end_quietly_on_closed_output();
-    completion::answer_shell(Arguments::command);
-    match parse_arguments().command {
+    match program::start::<Arguments>().command {
         Command::Daemon { card, config } => match run(&Sources { card, files: config }) {
             Ok(Next::StartAnew) => done(Err(start_anew())),
             ended => done(ended.map(drop)),
@@ -178,16 +157,13 @@ fn main() -> ExitCode {
         Command::Confirm(arguments) => done(confirm::run(&arguments, socket)),
         Command::Setup(arguments) => done(log::start("info", None).and_then(|()| setup::run(&arguments))),
         Command::Discovery(arguments) => done(list_sources::run(&arguments)),
-        Command::Password(arguments) => done(password::run(&arguments)),
         Command::Restore(arguments) => done(restore::run(&arguments)),
         Command::Membership(arguments) => done(membership::run(arguments)),
-        Command::Completion(arguments) => done(completion::print_script(&arguments)),
+        Command::Console(arguments) => done(console::run(arguments, join_key)),
         Command::Names => done(dns::run().context("bramble names is internal: the daemon starts it")),
         Command::Proxy => done(proxy::run().context("bramble proxy is internal: the daemon starts it")),
         Command::BackupJob => backup_job(),
-        Command::Ask(command) => done(cli::run(command, |api_client| {
-            Box::pin(password::for_screen(api_client))
-        })),
+        Command::Ask(command) => done(cli::run(command, join_key)),
     }
 }
 
@@ -201,16 +177,9 @@ fn backup_job() -> ExitCode {
     }
 }
 
-fn done(result: anyhow::Result<()>) -> ExitCode {
-    match result {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            // Errors quote programs and servers, which must not control the terminal.
-            let is_control = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\t');
-            eprintln!("bramble: {}", format!("{error:#}").replace(is_control, " "));
-            ExitCode::from(cli::exit_code(&error))
-        }
-    }
+/// The join key that a board has kept for a cluster.
+fn join_key(state: &Path, cluster: &str) -> anyhow::Result<Option<Hidden<String>>> {
+    Ok(KeptJoinKey::load(state)?.and_then(|kept| kept.key_of(cluster)))
 }
 
 /// The Engine API's socket, which the card may have moved.

@@ -60,7 +60,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
 }
 
 pub fn perform(command: Command, state_dir: Option<&Path>, socket: &Socket) -> anyhow::Result<()> {
-    let daemon = Daemon::find(socket);
+    let daemon = Daemon::find(&socket.local_client()?);
     let state = match (state_dir, &daemon) {
         (Some(folder), _) => folder.to_owned(),
         (None, Some(daemon)) => daemon.state.clone(),
@@ -117,14 +117,13 @@ struct Daemon {
 
 impl Daemon {
     /// Queries the Engine API's socket.
-    fn find(socket: &Socket) -> Option<Self> {
+    fn find(api_client: &client::ApiClient) -> Option<Self> {
         #[derive(Deserialize)]
         #[serde(rename_all = "PascalCase")]
         struct Info {
             docker_root_dir: PathBuf,
         }
         client::runtime().ok()?.block_on(async {
-            let api_client = socket.local_client();
             let info: Info = api_client.get("/info").await.ok()?;
             Some(Self {
                 process: api_client.process().await.ok()?,

@@ -99,6 +99,50 @@ fn each_command_has_an_example_and_each_list_has_json() -> Result<()> {
     Ok(())
 }
 
+/// The reference's sections on a command and its subcommands. Examples that a subcommand shares with its parent stand once.
+fn reference(command: &[&str], parents_help: &str) -> Result<String> {
+    let text = help(command)?;
+    let is_common = |line: &&str| {
+        let option = line.trim_start();
+        option.starts_with("-h, --help")
+            || option.starts_with("help  ")
+            || ["--api <HOST>", "--context <NAME>"]
+                .iter()
+                .any(|common| option.starts_with(common))
+    };
+    let own = match text.split_once("\nExample") {
+        Some((own, examples)) if parents_help.ends_with(examples) => own,
+        _ => &text,
+    };
+    let lines: Vec<&str> = own
+        .lines()
+        .filter(|line| command.is_empty() || !is_common(line))
+        .map(str::trim_end)
+        .collect();
+    let shown = (lines.join("\n") + "\n\n").replace("\nOptions:\n\n", "\n");
+
+    let (level, name) = (
+        "#".repeat(command.len().clamp(1, 2) + 1),
+        [&["bramble"], command].concat().join(" "),
+    );
+    let mut sections = format!("\n{level} {name}\n\n```text\n{}\n```\n", shown.trim_end());
+    let mut subcommands = listed(&text);
+    subcommands.extend(INTERNAL.iter().filter(|_| command.is_empty()));
+    for subcommand in subcommands {
+        sections += &reference(&[command, &[subcommand]].concat(), &text)?;
+    }
+    Ok(sections)
+}
+
+#[test]
+fn the_manual_has_the_help_of_each_command() -> Result<()> {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../", "docs/reference/commands.md");
+    let page = std::fs::read_to_string(file)?;
+    let introduction = page.split("\n## ").next().unwrap_or_default();
+    verdict::check_generated(file, &(introduction.to_owned() + &reference(&[], "")?));
+    Ok(())
+}
+
 /// Completion reads the tree itself, so it also knows a command that no group names.
 #[test]
 fn each_command_is_in_a_group_of_the_help() -> Result<()> {

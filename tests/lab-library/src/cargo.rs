@@ -12,6 +12,8 @@ use crate::{command::run, paths::repository};
 
 /// The package with the daemon.
 const DAEMON: &str = "bramble";
+/// The package with the command alone.
+const COMMAND: &str = "bramble-cli";
 /// The package with this lab.
 const LAB: &str = "bramble-lab";
 
@@ -76,6 +78,16 @@ pub fn given() -> Option<PathBuf> {
     env::var_os("BRAMBLE_BIN")
         .filter(|value| !value.is_empty())
         .map(PathBuf::from)
+}
+
+/// Builds the command alone, as laptops have it, and returns its path.
+///
+/// # Errors
+/// When the build fails, with cargo's output.
+pub fn command_alone() -> Result<PathBuf> {
+    // With the daemon's package, cargo chooses the libraries' features as it has for the daemon.
+    run(build_daemon().args(["--quiet", "--package", COMMAND, "--bin", COMMAND])).ok()?;
+    Ok(target().join("debug").join(COMMAND))
 }
 
 /// This lab's program.

@@ -3,11 +3,13 @@
 //! A test writes a [`Note`] as one line on its standard error, and `cargo lab test` reads the line there. This also works through the
 //! serial console of a QEMU machine.
 //!
-//! [`routes_of`] and [`target_command`] are here because the tests of several crates need them.
+//! [`check_generated`], [`routes_of`] and [`target_command`] are here because the tests of several crates need them.
 
+mod generated;
 mod programs;
 mod routes;
 
+pub use generated::check_generated;
 pub use programs::{skip_without, target_command};
 pub use routes::routes_of;
 

@@ -191,12 +191,11 @@ impl Loader {
             Error::Unavailable("Other compose files are being read: try again in a moment.".to_owned())
         })?;
         let this = self.clone();
-        let prepared =
-            tokio::task::spawn_blocking(move || this.prepare(&files).map(|folder| (folder, this.find())));
-        let (folder, program) = prepared.await.map_err(Error::internal)?.map_err(failed)?;
-        let Some(program) = program else {
+        let prepared = tokio::task::spawn_blocking(move || Some((this.find()?, this.prepare(&files))));
+        let Some((program, folder)) = prepared.await.map_err(Error::internal)? else {
             return Ok(None);
         };
+        let folder = folder.map_err(failed)?;
 
         let (mut command, root) = self.command(folder.path(), &program);
         let mut child = command.args(args).spawn().map_err(failed)?;
@@ -229,6 +228,10 @@ impl Loader {
     }
 
     fn find(&self) -> Option<PathBuf> {
+        // Compose for Windows would print paths with drives and backslashes.
+        if cfg!(windows) {
+            return None;
+        }
         let home = std::env::home_dir().filter(|_| self.confined_in.is_none());
         let config = std::env::var_os("DOCKER_CONFIG")
             .map(PathBuf::from)
@@ -249,12 +252,11 @@ impl Loader {
 
     /// Writes the files to a new folder that only this user can read. Blocks.
     fn prepare(&self, files: &Files) -> std::io::Result<TempDir> {
-        use std::os::unix::fs::PermissionsExt as _;
         let parent = self.confined_in.clone().unwrap_or_else(std::env::temp_dir);
         let mut builder = tempfile::Builder::new();
-        builder
-            .prefix("compose-")
-            .permissions(std::fs::Permissions::from_mode(0o700));
+        builder.prefix("compose-");
+        #[cfg(unix)]
+        builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
         let folder = builder.tempdir_in(parent.canonicalize()?)?;
         let root = folder.path().to_string_lossy().into_owned();
         std::fs::create_dir_all(paths::working_directory(&root))?;

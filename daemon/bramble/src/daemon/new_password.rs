@@ -64,10 +64,11 @@ async fn blocking(work: impl FnOnce() -> anyhow::Result<()> + Send + 'static) ->
 /// Blocks: the password is hashed, and compared with those of the other roles.
 fn set(socket: PathBuf, password: &Hidden<String>) -> anyhow::Result<()> {
     let api_client = ApiClient::new(socket);
-    client::runtime()?.block_on(crate::password::choose(
+    client::runtime()?.block_on(cli::password::choose(
         &api_client,
         Some(AccessRole::Admin),
         password,
+        crate::join_key,
     ))
 }
 

@@ -85,6 +85,7 @@ impl WebPage {
             hostname: node.config.hostname.clone(),
             run_dir: node.config.run_dir.clone(),
             state_dir: node.config.state_dir.clone(),
+            manual: manual_folder(),
             socket: self.socket.clone(),
             authority: tls.authority.subscribe(),
             record: Arc::new(move |entry| backend.history.add(entry)),
@@ -179,4 +180,11 @@ impl Page<'_> {
         httpd::serve_both(listener, audience, self.tls.clone(), self.router.clone(), stop).await;
         self.shown.send_replace(None);
     }
+}
+
+/// `/usr/share/bramble/manual` for `/usr/bin/bramble`, and likewise below any other prefix.
+fn manual_folder() -> std::path::PathBuf {
+    let program = std::env::current_exe().unwrap_or_default();
+    let prefix = program.ancestors().nth(2).unwrap_or("/usr".as_ref());
+    prefix.join("share/bramble/manual")
 }

@@ -3,7 +3,7 @@
 use clap::{Args, Command, ValueEnum};
 use clap_complete::env::{Bash, EnvCompleter, Fish, Shells, Zsh};
 use clap_complete::{ArgValueCandidates, CompleteEnv, CompletionCandidate};
-use client::ApiClient;
+use client::{ApiClient, Choice, Prompts};
 use model::Node;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ const VARIABLE: &str = "BRAMBLE_COMPLETE";
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Examples for `--help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   source <(bramble completion bash)    in ~/.bashrc
   source <(bramble completion zsh)     in ~/.zshrc, after compinit
@@ -42,7 +42,7 @@ enum Shell {
 ///
 /// # Errors
 /// If the output is closed.
-pub fn print_script(arguments: &Arguments) -> anyhow::Result<()> {
+pub(crate) fn print_script(arguments: &Arguments) -> anyhow::Result<()> {
     let shell: &dyn EnvCompleter = match arguments.shell {
         Shell::Bash => &Bash,
         Shell::Zsh => &Zsh,
@@ -52,7 +52,7 @@ pub fn print_script(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 /// If a shell asks for completions, prints them and exits. This changes the environment, so call it before any thread starts.
-pub fn answer_shell(tree: fn() -> Command) {
+pub(crate) fn answer_shell(tree: fn() -> Command) {
     CompleteEnv::with_factory(|| with_names(tree()))
         .var(VARIABLE)
         .shells(Shells(&[&Bash, &Zsh, &Fish]))
@@ -99,7 +99,11 @@ fn with_names(command: Command) -> Command {
 fn candidates(kinds: &[Names]) -> anyhow::Result<Vec<CompletionCandidate>> {
     let words = std::env::args_os().filter_map(|word| word.into_string().ok());
     let typed: Vec<String> = words.collect();
-    let api = ApiClient::find(typed_socket(&typed))?;
+    let choice = Choice {
+        host: typed_value(&typed, "--api"),
+        context: typed_value(&typed, "--context").map(PathBuf::from),
+    };
+    let api = ApiClient::at(choice.open(Prompts::Never)?);
     let runtime = client::runtime()?;
     let mut names = BTreeSet::new();
     for kind in kinds {
@@ -113,16 +117,13 @@ fn candidates(kinds: &[Names]) -> anyhow::Result<Vec<CompletionCandidate>> {
         .collect())
 }
 
-/// The value of `--api` on the line. Bash makes three words of `--api=SOCKET`.
-fn typed_socket(typed: &[String]) -> Option<PathBuf> {
+/// The value of an option on the line. Bash makes three words of `--api=SOCKET`.
+fn typed_value(typed: &[String], option: &str) -> Option<String> {
     let words = typed
         .iter()
         .flat_map(|word| word.splitn(2, '='))
         .filter(|word| !word.is_empty());
-    words
-        .skip_while(|word| *word != "--api")
-        .nth(1)
-        .map(PathBuf::from)
+    words.skip_while(|word| *word != option).nth(1).map(str::to_owned)
 }
 
 /// Bash inserts candidates without quotes, and an app's name may come from any container's label.
@@ -207,7 +208,7 @@ mod tests {
             "app --api = /a.sock",
         ] {
             let typed: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            assert_eq!(typed_socket(&typed), Some(PathBuf::from("/a.sock")), "{line}");
+            assert_eq!(typed_value(&typed, "--api").as_deref(), Some("/a.sock"), "{line}");
         }
     }
 }

@@ -6,9 +6,7 @@ use clap::{Subcommand, ValueEnum};
 use client::ApiClient;
 use management::api;
 use model::{AccessRole, Grant};
-use std::fs::OpenOptions;
 use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use workflows::context::{Wanted, file_name, issue};
 
@@ -22,7 +20,8 @@ Examples:
 On your own computer:
   ssh root@home-1.local bramble context create --output - >home.dockercontext
   docker context import home home.dockercontext
-  docker --context home node ls";
+  docker --context home node ls
+  bramble status --context home                    or --context home.dockercontext, without Docker";
 
 pub(crate) const CREATE: &str = "\
 Examples:
@@ -158,17 +157,12 @@ fn open(output: &Path) -> anyhow::Result<Box<dyn Write>> {
     if output == Path::new("-") {
         return Ok(Box::new(std::io::stdout()));
     }
-    let file = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(output)
-        .with_context(|| {
-            format!(
-                "writing {} (use --output FILE to choose another file)",
-                output.display()
-            )
-        })?;
+    let file = crate::platform::create_private(output).with_context(|| {
+        format!(
+            "writing {} (use --output FILE to choose another file)",
+            output.display()
+        )
+    })?;
     Ok(Box::new(file))
 }
 

@@ -7,18 +7,23 @@ mod app;
 pub mod backup;
 mod balance;
 mod board;
-pub mod completion;
-mod console;
+mod completion;
+#[cfg(target_os = "linux")]
+pub mod console;
 mod context;
 mod device;
 mod disk;
 mod doctor;
 mod files;
+pub mod help;
 mod history;
 mod https;
 mod no_quorum;
 mod operation;
 mod options;
+pub mod password;
+mod platform;
+pub mod program;
 mod question;
 mod share;
 mod shutdown;
@@ -35,10 +40,7 @@ mod update;
 mod ups;
 mod volume;
 
-pub use console::{AskPassword, PagePassword};
-pub use operation::exit_code;
 pub use options::{Noun, Output, Socket, print_json};
-pub use question::ask;
 
 use clap::Subcommand;
 
@@ -54,7 +56,7 @@ pub enum Command {
         /// The subcommand.
         #[command(subcommand)]
         command: swarm::Swarm,
-        /// The Engine API.
+        /// The cluster.
         #[command(flatten)]
         socket: Socket,
     },
@@ -94,7 +96,7 @@ pub enum Command {
         /// The subcommand.
         #[command(subcommand)]
         command: files::Command,
-        /// The Engine API.
+        /// The cluster.
         #[command(flatten)]
         socket: Socket,
     },
@@ -143,16 +145,19 @@ pub enum Command {
     /// Switch all boards off safely.
     #[command(after_help = shutdown::EXAMPLES)]
     Shutdown(shutdown::Shutdown),
-    /// Draw this board's status screen: name, addresses, state, problems and next steps.
-    #[command(hide = true, after_help = console::EXAMPLES)]
-    Console(console::Console),
+    /// Show or change the password of the web page.
+    #[command(after_help = password::EXAMPLES)]
+    Password(password::Arguments),
+    /// Print the script that sets up Tab completion in a shell.
+    #[command(after_help = completion::EXAMPLES)]
+    Completion(completion::Arguments),
 }
 
-/// Runs a command. `password` looks up the web page's password for the console.
+/// Runs a command.
 ///
 /// # Errors
 /// A message for the user.
-pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
+pub fn run(command: Command, keys: password::JoinKeys) -> anyhow::Result<()> {
     let runtime = client::runtime()?;
     let done = match command {
         Command::Context(noun) => runtime.block_on(Box::pin(context::run(noun))),
@@ -186,12 +191,8 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         Command::Update(update) => runtime.block_on(Box::pin(update::run(&update))),
         Command::Board(asked) => runtime.block_on(Box::pin(board::run(asked))),
         Command::Shutdown(asked) => runtime.block_on(Box::pin(shutdown::run(asked))),
-        Command::Console(console) => {
-            let done = runtime.block_on(console::run(console, password));
-            // A blocked read of standard input must not keep the process alive.
-            runtime.shutdown_background();
-            done
-        }
+        Command::Password(asked) => runtime.block_on(Box::pin(password::run(asked, keys))),
+        Command::Completion(asked) => completion::print_script(&asked),
     };
     if done.is_err() {
         // Clear the progress line before the error is printed.

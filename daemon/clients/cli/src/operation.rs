@@ -10,7 +10,6 @@ use management::{Operation, OperationSpec, OperationState};
 use model::errdefs::Error;
 use model::{OperationId, Timestamp};
 use std::io::IsTerminal as _;
-use tokio::signal::unix::{SignalKind, signal};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -107,7 +106,7 @@ pub(crate) async fn carry_out_by(
     is_reached: fn(&Operation) -> bool,
 ) -> anyhow::Result<Operation> {
     check_reachable(api_client).await?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut interrupt = crate::platform::interrupts()?;
     let id = OperationId::generate(&mut rand::rng());
     let id = id.as_str();
     let mut following =

@@ -2,30 +2,56 @@
 
 use anyhow::ensure;
 use clap::{Args, Subcommand};
-use client::ApiClient;
+use client::{ApiClient, Choice, Prompts};
 use serde::Serialize;
 use std::path::PathBuf;
 
-/// The option `--api`.
+/// The options that name the cluster.
 #[derive(Args, Default)]
 pub struct Socket {
-    /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
-    #[arg(long, value_name = "SOCKET", global = true, display_order = 900)]
-    api: Option<PathBuf>,
+    /// Socket, ssh://USER@HOST or tcp://HOST of the cluster [default: DOCKER_HOST].
+    #[arg(long, value_name = "HOST", global = true, display_order = 900)]
+    api: Option<String>,
+    /// Docker context of the cluster, or its file [default: DOCKER_CONTEXT].
+    #[arg(long, value_name = "NAME", global = true, display_order = 901)]
+    context: Option<PathBuf>,
 }
 
 impl Socket {
-    /// The client for the chosen Engine API.
+    /// The client for the chosen cluster.
     ///
     /// # Errors
-    /// If `DOCKER_HOST` cannot be used.
+    /// If the context, the certificates or the login by SSH are unusable.
     pub fn client(&self) -> anyhow::Result<ApiClient> {
-        ApiClient::find(self.api.clone())
+        let choice = Choice {
+            host: self
+                .socket()
+                .map(|path| format!("unix://{path}"))
+                .or(self.api.clone()),
+            context: self.context.clone(),
+        };
+        Ok(ApiClient::of_cluster(choice.open(Prompts::Allowed)?))
     }
 
     /// The client for commands about this board, which ignore a remote `DOCKER_HOST`.
-    pub fn local_client(&self) -> ApiClient {
-        ApiClient::new(self.api.clone().unwrap_or_else(client::socket))
+    ///
+    /// # Errors
+    /// If the options name another computer.
+    pub fn local_client(&self) -> anyhow::Result<ApiClient> {
+        ensure!(
+            self.context.is_none() && self.api.is_some() == self.socket().is_some(),
+            "this command concerns the board on which it runs: log in there, and leave out --context and --api"
+        );
+        Ok(ApiClient::new(
+            self.socket().map_or_else(client::socket, PathBuf::from),
+        ))
+    }
+
+    /// The value of `--api` if that is a socket. A bare name is a socket in the working folder.
+    fn socket(&self) -> Option<&str> {
+        let api = self.api.as_deref()?;
+        api.strip_prefix("unix://")
+            .or((!api.contains("://")).then_some(api))
     }
 }
 
@@ -66,7 +92,7 @@ pub struct Noun<C: Subcommand> {
 }
 
 impl<C: Subcommand> Noun<C> {
-    /// The chosen subcommand or else `default`, and the option `--api`.
+    /// The chosen subcommand or else `default`, and the options that name the cluster.
     ///
     /// # Errors
     /// If `--json` precedes a subcommand, which would ignore it.

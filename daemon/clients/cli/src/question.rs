@@ -5,9 +5,9 @@
 //! - An empty answer, the end of the input and Ctrl-C abort the command, so commands prompt before they change anything.
 //! - Input is echoed, because users copy keys from paper. Only the password of another server is hidden.
 
+use crate::platform::InputMode;
 use anyhow::{Context as _, bail};
 use model::Hidden;
-use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use std::io::{BufRead, IsTerminal as _};
 
 /// Longest answer, in bytes.
@@ -17,7 +17,7 @@ const MAX_ANSWER: u64 = 4096;
 ///
 /// # Errors
 /// If there is no answer.
-pub fn ask(question: &str) -> anyhow::Result<String> {
+pub(crate) fn ask(question: &str) -> anyhow::Result<String> {
     match read_answer(question)? {
         Some(answer) if !answer.is_empty() => Ok(answer),
         _ => bail!("no answer given; nothing was changed"),
@@ -30,20 +30,12 @@ pub fn ask(question: &str) -> anyhow::Result<String> {
 /// If there is no answer.
 pub(crate) fn ask_password(question: &str) -> anyhow::Result<Hidden<String>> {
     // After Ctrl-C, the shell restores the terminal.
-    let input = std::io::stdin();
-    let before = tcgetattr(&input).ok();
-    if let Some(mut hiding) = before.clone() {
-        hiding.local_modes -= LocalModes::ECHO;
-        tcsetattr(&input, OptionalActions::Now, &hiding).context("hiding the password")?;
-    }
+    let hiding = std::io::stdin().is_terminal().then(InputMode::hidden);
+    let _mode = hiding.transpose().context("hiding the password")?;
 
     eprint!("{question}");
     let password = read_password();
     eprintln!();
-
-    if let Some(before) = before {
-        tcsetattr(&input, OptionalActions::Now, &before).context("restoring the terminal")?;
-    }
     password
 }
 

@@ -1,9 +1,8 @@
 //! Texts for a person at a terminal.
 
+use crate::platform::window_size;
 pub(crate) use model::size_in_words as size;
-use rustix::termios::tcgetwinsize;
 use std::io::IsTerminal as _;
-use std::os::fd::AsFd;
 
 /// The width of a terminal that does not say.
 const USUAL_WIDTH: usize = 80;
@@ -39,7 +38,7 @@ pub(crate) fn table<const N: usize>(head: [&str; N], mut rows: Vec<[String; N]>)
 /// Writes over the last line of a terminal.
 pub(crate) fn show_progress(text: &str) {
     if std::io::stderr().is_terminal() {
-        eprint!("\r\x1b[K{}", fitted(text, width(std::io::stderr())));
+        eprint!("\r\x1b[K{}", fitted(text, width(window_size(std::io::stderr()))));
     }
 }
 
@@ -51,10 +50,10 @@ pub(crate) fn tell(line: &str) {
 }
 
 /// Characters on a line of a terminal. A serial line does not say.
-pub(crate) fn width(terminal: impl AsFd) -> usize {
-    match tcgetwinsize(terminal) {
-        Ok(size) if size.ws_col > 0 => size.ws_col.into(),
-        _ => USUAL_WIDTH,
+pub(crate) fn width([_, columns]: [u16; 2]) -> usize {
+    match columns {
+        0 => USUAL_WIDTH,
+        columns => columns.into(),
     }
 }
 

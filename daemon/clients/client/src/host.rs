@@ -1,20 +1,21 @@
 //! The address of the Engine API: a unix socket, TCP with a client certificate, or SSH.
 
-use crate::ssh::SshLogin;
+use crate::contexts::{Context, TlsFiles};
+use crate::ssh::{Prompts, SshLogin};
 use anyhow::{Context as _, anyhow, bail};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpStream, UnixStream};
+use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 /// The Engine API's default socket.
-const SOCKET: &str = "/run/docker.sock";
-/// Largest file in a bundle of `bramble context create`, in bytes.
-const MAX_FILE: u64 = 64 << 10;
+pub(crate) const SOCKET: &str = "/run/docker.sock";
+/// Advice for a command that has found no cluster.
+pub(crate) const NAME_A_CLUSTER: &str =
+    "name the cluster by --context or DOCKER_HOST, as in ssh://root@home-1.local";
 
 /// A connection over any transport.
 pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -38,54 +39,31 @@ pub enum Host {
     Ssh(Arc<SshLogin>),
 }
 
-/// Certificates and key for TCP, PEM each.
-#[derive(Default)]
-struct TlsFiles {
-    root: Vec<u8>,
-    certificate: Vec<u8>,
-    key: Vec<u8>,
-}
-
-impl TlsFiles {
-    fn read(folder: &Path) -> anyhow::Result<Self> {
-        let read = |name: &str| {
-            let path = folder.join(name);
-            std::fs::read(&path).with_context(|| format!("reading {}", path.display()))
-        };
-        Ok(Self {
-            root: read("ca.pem")?,
-            certificate: read("cert.pem")?,
-            key: read("key.pem")?,
-        })
-    }
-}
-
 impl Host {
-    /// Resolves the host from `--context FILE`, `--host`, DOCKER_HOST or the default socket, in that order. TCP without a context reads its
-    /// certificates from the folder DOCKER_CERT_PATH, as the docker command does.
-    ///
-    /// # Errors
-    /// If certificates are missing or unreadable.
-    pub fn find(context: Option<&Path>, host: Option<&str>) -> anyhow::Result<Self> {
-        if let Some(file) = context {
-            let (said, proofs) = unpack(file).with_context(|| format!("reading {}", file.display()))?;
-            return Self::tls(host.unwrap_or(&said), &proofs);
+    /// True unless the text is a path, or a URL of another scheme.
+    pub(crate) fn is_tcp(host: &str) -> bool {
+        host.starts_with("tcp://") || !host.contains('/')
+    }
+
+    /// Blocks during a login by SSH.
+    pub(crate) fn open(Context { host, tls }: Context, prompts: Prompts) -> anyhow::Result<Self> {
+        if Self::is_tcp(&host) {
+            let files = tls.with_context(|| {
+                format!(
+                    "{host}: TCP needs a client certificate (see bramble context create): use --context FILE, or put its \
+                     files in the folder DOCKER_CERT_PATH"
+                )
+            })?;
+            return Self::tls(&host, &files);
         }
-        let said = std::env::var("DOCKER_HOST").ok().filter(|host| !host.is_empty());
-        let Some(host) = host.map(str::to_owned).or(said) else {
-            return Ok(Self::Unix(SOCKET.into()));
-        };
-        match unix_path(&host)? {
-            Some(socket) => Ok(Self::Unix(socket)),
-            None => {
-                let folder = std::env::var("DOCKER_CERT_PATH").map_err(|_| {
-                    anyhow!(
-                        "{host}: TCP needs a client certificate (see bramble context create): put its files \
-                         in the folder DOCKER_CERT_PATH, or use bramble update --context FILE"
-                    )
-                })?;
-                Self::tls(&host, &TlsFiles::read(Path::new(&folder))?)
+        match host.split_once("://") {
+            None => Ok(Self::Unix(host.into())),
+            Some(("unix", path)) => Ok(Self::Unix(path.into())),
+            Some(("ssh", _)) => {
+                let login = SshLogin::open(&host, prompts).with_context(|| host.clone())?;
+                Ok(Self::Ssh(Arc::new(login)))
             }
+            Some(_) => bail!("{host} is not the address of a Bramble cluster: {NAME_A_CLUSTER}"),
         }
     }
 
@@ -96,25 +74,29 @@ impl Host {
     /// If the login fails, or the socket or the certificates are unusable.
     pub async fn of_other_engine(host: &str, certificates: Option<&Path>) -> anyhow::Result<Self> {
         let socket = match (host.split_once("://"), certificates) {
-            (Some(("ssh", _)), _) => return Ok(Self::Ssh(Arc::new(SshLogin::open(host).await?))),
+            (Some(("ssh", _)), _) => {
+                let url = host.to_owned();
+                let login = tokio::task::spawn_blocking(move || SshLogin::open(&url, Prompts::Allowed));
+                return Ok(Self::Ssh(Arc::new(login.await??)));
+            }
             (Some(("tcp", _)), Some(folder)) => return Self::tls(host, &TlsFiles::read(folder)?),
             (Some(("tcp", _)), None) => bail!("TCP needs --certs FOLDER, with ca.pem, cert.pem and key.pem"),
             (Some(("unix", path)), _) => path,
             (None, _) if host.contains('/') => host,
             _ => bail!("expected ssh://USER@HOST, unix://SOCKET or tcp://HOST"),
         };
-        UnixStream::connect(socket).await?;
+        connect_unix(socket.as_ref()).await?;
         Ok(Self::Unix(socket.into()))
     }
 
-    fn tls(host: &str, proofs: &TlsFiles) -> anyhow::Result<Self> {
+    fn tls(host: &str, files: &TlsFiles) -> anyhow::Result<Self> {
         let (address, name) = parts(host)?;
         let mut roots = rustls::RootCertStore::empty();
-        for root in CertificateDer::pem_slice_iter(&proofs.root) {
+        for root in CertificateDer::pem_slice_iter(&files.root) {
             roots.add(root?).context("invalid root certificate")?;
         }
-        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&proofs.certificate).collect();
-        let key = PrivateKeyDer::from_pem_slice(&proofs.key).context("invalid client key")?;
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&files.certificate).collect();
+        let key = PrivateKeyDer::from_pem_slice(&files.key).context("invalid client key")?;
         #[expect(
             deprecated,
             reason = "ring has no post-quantum key exchange; see rustls in Cargo.toml"
@@ -137,7 +119,14 @@ impl Host {
     /// If the connection fails, or the server's certificate does not match.
     pub(crate) async fn connect(&self) -> anyhow::Result<Box<dyn Connection>> {
         match self {
-            Self::Unix(socket) => Ok(Box::new(connect_unix(socket).await?)),
+            Self::Unix(socket) => {
+                let connected = connect_unix(socket).await;
+                let stream = connected.map_err(|error| {
+                    let advice = advice(socket, error.kind());
+                    anyhow::Error::new(error).context(format!("{}: {advice}", socket.display()))
+                })?;
+                Ok(Box::new(stream))
+            }
             Self::Ssh(login) => login.connect(),
             Self::Tls {
                 address,
@@ -157,36 +146,30 @@ impl Host {
     }
 }
 
-/// Connects to a socket of this machine.
-///
-/// # Errors
-/// If the daemon is not listening, or permission is denied. The error says what to do.
-pub(crate) async fn connect_unix(socket: &Path) -> anyhow::Result<UnixStream> {
-    let connected = UnixStream::connect(socket).await;
-    connected.map_err(|error| {
-        let advice = advice(error.kind());
-        anyhow::Error::new(error).context(format!("{}: {advice}", socket.display()))
-    })
+#[cfg(unix)]
+async fn connect_unix(socket: &Path) -> std::io::Result<tokio::net::UnixStream> {
+    tokio::net::UnixStream::connect(socket).await
 }
 
-fn advice(error: ErrorKind) -> &'static str {
+/// No daemon runs on Windows.
+#[cfg(windows)]
+async fn connect_unix(_: &Path) -> std::io::Result<TcpStream> {
+    Err(std::io::ErrorKind::NotFound.into())
+}
+
+fn advice(socket: &Path, error: std::io::ErrorKind) -> String {
     match error {
-        ErrorKind::PermissionDenied => "run this command as root (sudo)",
-        _ => "is bramble running here?",
+        std::io::ErrorKind::PermissionDenied => "run this command as root (sudo)".to_owned(),
+        _ if socket == Path::new(SOCKET) && !is_board() => {
+            format!("no Bramble runs on this computer: {NAME_A_CLUSTER}")
+        }
+        _ => "is bramble running here?".to_owned(),
     }
 }
 
-/// The socket of this machine that a host names; none if it is reached by TCP.
-fn unix_path(host: &str) -> anyhow::Result<Option<PathBuf>> {
-    match host.split_once("://") {
-        Some(("unix", path)) => Ok(Some(path.into())),
-        Some(("tcp", _)) => Ok(None),
-        Some((scheme, _)) => bail!(
-            "{host}: this command cannot use {scheme}://. Run it on a board, without DOCKER_HOST. bramble \
-             update also accepts --context FILE (see bramble context create)"
-        ),
-        None => Ok(host.contains('/').then(|| host.into())),
-    }
+/// True on a machine with Bramble's image or package.
+pub(crate) fn is_board() -> bool {
+    Path::new("/etc/bramble").exists()
 }
 
 /// The address to connect to, `host:port`, and the name that the server's certificate must have.
@@ -213,32 +196,6 @@ impl std::fmt::Display for Host {
     }
 }
 
-/// The host and the certificates of a file of `bramble context create`.
-fn unpack(file: &Path) -> anyhow::Result<(String, TlsFiles)> {
-    let (mut host, mut proofs) = (None, TlsFiles::default());
-    let mut archive = tar::Archive::new(std::fs::File::open(file)?);
-    for entry in archive.entries()?.take(32) {
-        let entry = entry?;
-        let path = entry.path()?.to_string_lossy().into_owned();
-        let mut text = Vec::new();
-        entry.take(MAX_FILE).read_to_end(&mut text)?;
-        match path.as_str() {
-            "meta.json" => {
-                let meta: serde_json::Value = serde_json::from_slice(&text)?;
-                host = meta["Endpoints"]["docker"]["Host"].as_str().map(str::to_owned);
-            }
-            "tls/docker/ca.pem" => proofs.root = text,
-            "tls/docker/cert.pem" => proofs.certificate = text,
-            "tls/docker/key.pem" => proofs.key = text,
-            _ => {}
-        }
-    }
-    match host {
-        Some(host) if !proofs.key.is_empty() => Ok((host, proofs)),
-        _ => bail!("not a file written by bramble context create"),
-    }
-}
-
 /// The Engine API's socket on this board: the unix socket in DOCKER_HOST, else the default.
 pub fn socket() -> PathBuf {
     let host = std::env::var("DOCKER_HOST").unwrap_or_default();
@@ -249,37 +206,32 @@ pub fn socket() -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::io::ErrorKind;
 
     #[test]
     fn a_host_is_a_socket_or_takes_a_certificate() {
-        let unix = Host::find(None, Some("unix:///run/x.sock")).unwrap();
-        assert_eq!(unix.to_string(), "/run/x.sock");
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(file.path(), "not a tar").unwrap();
-        let error = Host::find(Some(file.path()), None).err().unwrap();
-        assert!(format!("{error:#}").contains("reading"), "{error:#}");
-    }
-
-    #[test]
-    fn only_a_path_is_a_socket() {
+        let open = |host: &str| {
+            let host = host.to_owned();
+            Host::open(Context { host, tls: None }, Prompts::Never)
+        };
         for path in ["/run/x.sock", "unix:///run/x.sock"] {
-            assert_eq!(unix_path(path).unwrap(), Some("/run/x.sock".into()));
+            assert!(matches!(open(path), Ok(Host::Unix(socket)) if socket == Path::new("/run/x.sock")));
         }
-        for host in ["tcp://10.0.0.1:2376", "home-1.local", "10.0.0.1:2376"] {
-            assert_eq!(unix_path(host).unwrap(), None, "{host}");
+        for (host, expected) in [
+            ("tcp://10.0.0.1:2376", "needs a client certificate"),
+            ("home-1.local", "needs a client certificate"),
+            ("npipe:////./pipe/docker_engine", "--context"),
+        ] {
+            assert!(open(host).err().unwrap().to_string().contains(expected), "{host}");
         }
-        let error = unix_path("ssh://root@home-1.local").unwrap_err().to_string();
-        assert!(
-            error.contains("ssh://.") && error.contains("--context"),
-            "{error}"
-        );
     }
 
     #[test]
     fn who_may_not_use_the_socket_is_not_asked_if_bramble_runs() {
-        assert!(advice(ErrorKind::PermissionDenied).contains("sudo"));
+        let socket = Path::new("/run/x.sock");
+        assert!(advice(socket, ErrorKind::PermissionDenied).contains("sudo"));
         for missing in [ErrorKind::NotFound, ErrorKind::ConnectionRefused] {
-            assert!(advice(missing).contains("running"));
+            assert!(advice(socket, missing).contains("running"));
         }
     }
 

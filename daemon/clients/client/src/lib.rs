@@ -4,32 +4,37 @@
 
 mod attach;
 mod change;
+mod choice;
+mod connections;
+mod contexts;
 mod host;
 pub mod operations;
+mod release;
 mod ssh;
 mod streams;
 
 pub use attach::{Attached, ProgramOutput};
 pub use change::Object;
+pub use choice::Choice;
 pub use host::{Host, socket};
-pub use ssh::SshLogin;
+pub use ssh::{Prompts, SshLogin};
 pub use streams::Upload;
 
-use anyhow::Context as _;
 use axum::Router;
 use axum::body::Body;
 use bytes::Bytes;
+use connections::Connections;
 use futures::StreamExt as _;
-use host::connect_unix;
 use http::{Method, Request, Response, StatusCode, header};
-use hyper_util::rt::TokioIo;
 use management::api::Call;
 use model::errdefs::{Error, REASON_HEADER, Reason};
 use model::{AccessRole, InProcess, ListReader};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::OnceCell;
 use tower::ServiceExt as _;
 
 /// Timeout for a connection, and for a response on it that is no stream.
@@ -43,7 +48,8 @@ pub struct ApiClient(Transport);
 
 #[derive(Clone)]
 enum Transport {
-    Connections(Host),
+    /// With a cell, the server is checked before the first request. The cell then has the server's name and release.
+    Connections(Connections, Option<Arc<OnceCell<Option<String>>>>),
     Router(Router, InProcess),
 }
 
@@ -63,20 +69,17 @@ impl ApiClient {
         Self::at(Host::Unix(socket))
     }
 
-    /// A client of the given socket, or else of the host in DOCKER_HOST, or else of the default socket.
-    ///
-    /// # Errors
-    /// If the host in DOCKER_HOST cannot be used.
-    pub fn find(socket: Option<PathBuf>) -> anyhow::Result<Self> {
-        match socket {
-            Some(socket) => Ok(Self::new(socket)),
-            None => Ok(Self::at(Host::find(None, None)?)),
-        }
+    /// A command's client of a cluster. It refuses a server that is not Bramble, or whose release is too far from the command's.
+    pub fn of_cluster(host: Host) -> Self {
+        Self(Transport::Connections(
+            Connections::new(host),
+            Some(Arc::default()),
+        ))
     }
 
-    /// A client of this host.
+    /// A client of this host, whatever runs there.
     pub fn at(host: Host) -> Self {
-        Self(Transport::Connections(host))
+        Self(Transport::Connections(Connections::new(host), None))
     }
 
     /// A client within the daemon, whose Engine API `router` serves. `name` stands for it in the history.
@@ -94,15 +97,31 @@ impl ApiClient {
         client
     }
 
+    /// True if a socket of this machine serves the API.
+    pub fn is_local(&self) -> bool {
+        matches!(&self.0, Transport::Connections(connections, _) if connections.is_local())
+    }
+
     /// The ID of the process that serves this socket. It changes when the daemon restarts.
     ///
     /// # Errors
     /// If the daemon is not listening, or the host is not a local socket.
+    #[cfg(target_os = "linux")]
     pub async fn process(&self) -> anyhow::Result<i32> {
-        let Transport::Connections(Host::Unix(socket)) = &self.0 else {
+        use anyhow::Context as _;
+        let Transport::Connections(
+            Connections {
+                host: Host::Unix(socket),
+                ..
+            },
+            _,
+        ) = &self.0
+        else {
             anyhow::bail!("cannot determine the daemon's process without its socket");
         };
-        let pid = connect_unix(socket).await?.peer_cred()?.pid();
+        let stream = tokio::net::UnixStream::connect(socket).await;
+        let stream = stream.with_context(|| format!("connecting to {}", socket.display()))?;
+        let pid = stream.peer_cred()?.pid();
         pid.with_context(|| format!("{}: served from another pid namespace", socket.display()))
     }
 
@@ -113,8 +132,18 @@ impl ApiClient {
     pub async fn call<T: DeserializeOwned>(&self, call: Call<T>) -> Result<T, Error> {
         let answer = self.whole(request(call.method, &call.uri, call.body)?).await?;
         let answer = if answer.is_empty() { b"null" } else { &answer[..] };
-        serde_json::from_slice(answer)
-            .map_err(|error| Error::Internal(format!("parsing the response to {}: {error}", call.uri)))
+        serde_json::from_slice(answer).map_err(|error| {
+            let hint = release::hint(self.server());
+            Error::Internal(format!("parsing the response to {}: {error}{hint}", call.uri))
+        })
+    }
+
+    /// The server's name and release, once it has been checked.
+    fn server(&self) -> Option<&str> {
+        match &self.0 {
+            Transport::Connections(_, Some(server)) => server.get()?.as_deref(),
+            _ => None,
+        }
     }
 
     /// Asks one of Docker's routes for JSON.
@@ -173,7 +202,7 @@ impl ApiClient {
     async fn whole(&self, request: Request<Body>) -> Result<Bytes, Error> {
         let answer = Box::pin(async { read(self.send(request).await?).await });
         match &self.0 {
-            Transport::Connections(host) => in_time(host, answer).await?,
+            Transport::Connections(connections, _) => in_time(&connections.host, answer).await?,
             Transport::Router(..) => answer.await,
         }
     }
@@ -185,7 +214,12 @@ impl ApiClient {
     async fn respond(&self, mut request: Request<Body>) -> Result<Response<Body>, Error> {
         let asked = format!("{} {}", request.method(), request.uri().path());
         let answer = match &self.0 {
-            Transport::Connections(host) => Box::pin(exchange(host, request)).await?,
+            Transport::Connections(connections, server) => {
+                if let Some(server) = server {
+                    Box::pin(server.get_or_try_init(|| check_server(connections))).await?;
+                }
+                Box::pin(connections.exchange(request)).await?
+            }
             Transport::Router(router, caller) => {
                 request.extensions_mut().insert(*caller);
                 let Ok(answer) = router.clone().oneshot(request).await;
@@ -204,9 +238,7 @@ impl ApiClient {
         if !error.is(Reason::UnknownRoute) {
             return Err(error);
         }
-        let text = format!(
-            "this board or the leader runs an older release, which lacks {asked}: update it with bramble update"
-        );
+        let text = release::lacks_route(self.server(), &asked);
         Err(Error::NotFound(text).because(Reason::UnknownRoute))
     }
 }
@@ -223,17 +255,21 @@ fn request(method: &str, uri: &str, body: Option<Value>) -> Result<Request<Body>
     request.map_err(|error| Error::Invalid(format!("invalid request {method} {uri}: {error}")))
 }
 
-async fn exchange(host: &Host, request: Request<Body>) -> Result<Response<Body>, Error> {
-    let wire = in_time(host, host.connect()).await?.map_err(unavailable)?;
-    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(wire)).await;
-    let (mut sender, connection) = handshake.map_err(unavailable)?;
-    // The task ends with the response's body.
-    tokio::spawn(connection.with_upgrades());
-    Ok(sender
-        .send_request(request)
-        .await
-        .map_err(unavailable)?
-        .map(Body::new))
+/// Returns the server's name and release, unless a command must not use that server.
+async fn check_server(connections: &Connections) -> Result<Option<String>, Error> {
+    let ping = async {
+        let (head, body) = connections
+            .exchange(request("GET", "/_ping", None)?)
+            .await?
+            .into_parts();
+        read(body).await?;
+        Ok::<_, Error>(release::server(&head.headers).map(str::to_owned))
+    };
+    let server = in_time(&connections.host, ping).await??;
+    match server.as_deref().and_then(release::refusal) {
+        Some(reason) => Err(Error::Invalid(format!("{} {reason}", connections.host))),
+        None => Ok(server),
+    }
 }
 
 async fn in_time<T>(host: &Host, work: impl Future<Output = T>) -> Result<T, Error> {

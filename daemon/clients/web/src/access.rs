@@ -1,6 +1,5 @@
 //! Access to the page: passwords and sessions.
 
-use crate::credentials::Credentials;
 use crate::refusal::{Refusal, at};
 use crate::sessions::Sessions;
 use admission::SignInThrottle;
@@ -21,6 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use workflows::credentials::Credentials;
 
 /// How long the credentials are cached.
 const MAX_AGE: Duration = Duration::from_secs(5);
@@ -45,6 +45,8 @@ pub struct Settings {
     pub run_dir: PathBuf,
     /// A persistent folder.
     pub state_dir: PathBuf,
+    /// The folder of the manual, which may be missing.
+    pub manual: PathBuf,
     /// The Engine API's socket, which has admin rights.
     pub socket: PathBuf,
     /// The cluster's CA certificate (PEM), while this board serves HTTPS.

@@ -40,6 +40,7 @@ fn changeable(labels: &Value) -> (Access, Arc<Mutex<Value>>) {
 /// The settings of the board `kitchen` in the cluster `home`.
 pub(crate) fn settings() -> Settings {
     Settings {
+        manual: "absent".into(),
         cluster: Some("home".to_owned()),
         join_key: watch::channel(Some(Hidden::new("key".to_owned()))).1,
         kept_key: Arc::new(|_| None),

@@ -70,23 +70,25 @@ pub fn routers(
     household: Option<HouseholdSources>,
 ) -> Result<Routers, String> {
     let hostname = settings.hostname.clone();
+    let manual = settings.manual.clone();
     let page = Page::start(settings, engine_api)?;
     let Some(sources) = household else {
         return Ok(Routers {
-            page: router(page),
+            page: router(page, manual),
             port_80: Router::new(),
         });
     };
     let address = sources.admin.clone();
     let household = Household::new(page.clone(), hostname, sources);
     Ok(Routers {
-        page: household.router(Listener::Admin).merge(router(page)),
+        page: household.router(Listener::Admin).merge(router(page, manual)),
         port_80: port_80::router(household.router(Listener::Port80), address),
     })
 }
 
-fn router(page: Arc<Page>) -> Router {
+fn router(page: Arc<Page>, manual: std::path::PathBuf) -> Router {
     assets::routes()
+        .merge(crate::manual::routes(manual))
         .route("/", get(shell))
         .route("/icons/{name}", get(assets::icon))
         .route("/apps/{app}/icon", get(app_icon))

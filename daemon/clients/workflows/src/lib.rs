@@ -7,6 +7,7 @@
 pub mod backup;
 pub mod context;
 pub mod copy;
+pub mod credentials;
 pub mod device;
 pub mod files;
 pub mod put_back;

@@ -135,7 +135,8 @@ pub struct Row {
     pub about: &'static str,
     /// Who may read it.
     pub audience: Audience,
-    allowed: &'static str,
+    /// Its valid values, in words.
+    pub allowed: &'static str,
     is_valid: fn(&str) -> bool,
 }
 

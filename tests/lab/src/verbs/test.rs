@@ -257,10 +257,10 @@ fn install_for_tests() -> Result<()> {
     images::make().map(drop)
 }
 
-/// The options of cargo for the daemon, the lab's own program, which tidies up after labs, and the tests that
+/// The options of cargo for the daemon, the command alone, the lab's own program, which tidies up after labs, and the tests that
 /// need root.
 fn for_clusters() -> Result<Vec<String>> {
-    let programs = ["--bin=bramble", "--bin=bramble-lab"].map(str::to_owned);
+    let programs = ["--bin=bramble", "--bin=bramble-cli", "--bin=bramble-lab"].map(str::to_owned);
     Ok([&programs[..], &targets::needing_root()?].concat())
 }
 

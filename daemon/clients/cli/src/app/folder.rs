@@ -1,6 +1,7 @@
 //! Reads a compose file, and what it names, from this computer.
 
 use super::manage::variable;
+use crate::platform;
 use anyhow::{Context as _, anyhow, ensure};
 use apps::{COMPOSE_FILES, Check, Content, File, Loader, MAX_SOURCE, OVERRIDE_PREFIX, Source, Value};
 use clap::Args;
@@ -8,7 +9,6 @@ use client::ApiClient;
 use model::Hidden;
 use std::collections::BTreeMap;
 use std::io::Read;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 pub(super) const DOT_ENV: &str = ".env";
@@ -74,7 +74,7 @@ pub(super) fn read_file(path: &Path) -> anyhow::Result<File> {
         private_to: None,
         executable: path
             .metadata()
-            .is_ok_and(|about| about.permissions().mode() & 0o100 != 0),
+            .is_ok_and(|about| platform::mode(&about).is_some_and(|mode| mode & 0o100 != 0)),
     })
 }
 
@@ -90,7 +90,8 @@ fn configuration(folder: &Path) -> Option<Vec<(String, File)>> {
             }
             let file = path.is_file().then(|| read_file(&path).ok())??;
             file.text().filter(|text| !text.contains('\0'))?;
-            files.push((path.strip_prefix(folder).ok()?.to_str()?.to_owned(), file));
+            let name = path.strip_prefix(folder).ok()?.to_str()?;
+            files.push((name.replace(std::path::MAIN_SEPARATOR, "/"), file));
         }
     }
     let size: usize = files
@@ -199,7 +200,10 @@ impl Project {
             return Ok(self.files.clone());
         }
         if let Some(list) = settings.get("COMPOSE_FILE") {
-            let separator = settings.get("COMPOSE_PATH_SEPARATOR").map_or(":", String::as_str);
+            let usual = if cfg!(windows) { ";" } else { ":" };
+            let separator = settings
+                .get("COMPOSE_PATH_SEPARATOR")
+                .map_or(usual, String::as_str);
             return Ok(list.split(separator).map(PathBuf::from).collect());
         }
         let main = COMPOSE_FILES
@@ -240,10 +244,7 @@ impl Project {
         let mut source = Source {
             file,
             origin: previous.origin.clone(),
-            place: folder
-                .canonicalize()
-                .ok()
-                .and_then(|path| path.to_str().map(str::to_owned)),
+            place: platform::absolute_text(&folder),
             profiles: self.profiles.iter().cloned().collect(),
             ..Source::default()
         };

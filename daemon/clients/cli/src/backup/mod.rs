@@ -15,7 +15,7 @@ mod restore_lost;
 mod run;
 mod schedule;
 
-pub use restore::{Restore, restore};
+pub use restore::{RESTORE_EXAMPLES, Restore, restore};
 
 use crate::operation::carry_out;
 use crate::{Output, Socket, print_json};

@@ -13,11 +13,32 @@ use model::BackupPlace;
 use serde_json::Value;
 use std::fs::File;
 use std::io::ErrorKind;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use tokio::signal::unix::{SignalKind, signal};
 use workflows::backup::snapshots::read_request;
 use workflows::backup::{Settings, plan_restore};
+
+/// Examples for `bramble restore --help`.
+pub const RESTORE_EXAMPLES: &str = "\
+Examples:
+  bramble restore --app immich                 take all volumes of an app back to its last backup
+  bramble restore --before-update immich       go back to the data from before its failed update
+  bramble restore --volume db                  restore the last backup of a removed volume
+  bramble restore --volume db --as db-old      restore it under another name
+  bramble restore --volume db --replace        replace the existing volume
+  bramble restore --volume db --board home-2   after its board is lost: resume its services from the backup
+  bramble restore --volume db --as db-old --snapshot 1a2b3c4d
+                                               restore an older backup (see bramble backup ls)
+  bramble restore --volume db --file data/app.conf > app.conf
+                                               restore one file
+  bramble restore --lost                       restore replicated volumes whose boards are all lost
+  bramble restore --cluster /mnt/usb/backups   after all boards are lost: restore everything on new ones
+  bramble restore --cluster share:nas/backups  the same from a NAS, after bramble share add
+  bramble restore --cluster sftp:me@nas:/home/backups
+                                               the same from a server
+
+Switch on all new boards, and run --cluster on any of them. It lists the cluster's saved states, restores
+the last one or that of --snapshot, and ends with a list of what did not come back. Repeated, it brings
+back only what is still missing.";
 
 /// Options of `bramble restore` for backups.
 #[derive(Args)]
@@ -95,7 +116,7 @@ impl Restore {
             || self.before_update.is_some()
     }
 
-    /// The option `--api`.
+    /// The options that name the cluster.
     pub fn socket(&self) -> &Socket {
         &self.socket
     }
@@ -115,6 +136,10 @@ impl Restore {
 /// # Errors
 /// If a volume cannot be restored. No partial volume is left.
 pub fn restore(arguments: &Restore) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        arguments.is_asked(),
+        "name what to restore, with --app, --volume, --before-update, --lost or --cluster"
+    );
     client::runtime()?.block_on(run(arguments))
 }
 
@@ -216,7 +241,7 @@ async fn write_file(api_client: &ApiClient, request: &Value, output: Option<&Pat
             .await;
     };
     let write = async |file: File| api_client.download(api::backup_work(request), file).await;
-    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut interrupt = crate::platform::interrupts()?;
     write_whole(output, write, interrupt.recv()).await
 }
 
@@ -231,11 +256,7 @@ async fn write_whole(
     let part = PathBuf::from(part);
     let writing = || format!("writing {}", output.display());
     // The file's permissions are not known here, and it may hold keys.
-    let created = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&part);
+    let created = crate::platform::create_private(&part);
     let file = created.map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => anyhow!(
             "{} already exists: an earlier attempt was interrupted, or another is under way. Remove the file \

@@ -15,7 +15,7 @@ const MAX_LINKS: usize = 8;
 
 /// Schedules a daily backup, or removes the schedule.
 pub(super) async fn set(api_client: &ApiClient, time: &str, keep: Option<Keep>) -> anyhow::Result<()> {
-    let zone = zone(Path::new(LOCALTIME));
+    let zone = local_zone();
     let current = SCHEDULE.get(&Settings::read(api_client).await?.labels);
     let time = match time {
         "off" => None,
@@ -52,7 +52,7 @@ pub(super) async fn set_up(
     opened: &Opened,
     is_wanted: bool,
 ) -> anyhow::Result<String> {
-    let zone = zone(Path::new(LOCALTIME));
+    let zone = local_zone();
     let first = match is_wanted {
         true => schedule::set_up(api_client, zone.as_deref().unwrap_or("UTC"), opened).await?,
         false => Settings::read(api_client).await?,
@@ -68,6 +68,17 @@ pub(super) async fn set_up(
         );
     }
     Ok(text)
+}
+
+/// This computer's time zone. Windows has no link.
+fn local_zone() -> Option<String> {
+    match cfg!(windows) {
+        true => jiff::tz::TimeZone::try_system()
+            .ok()?
+            .iana_name()
+            .map(str::to_owned),
+        false => zone(Path::new(LOCALTIME)),
+    }
 }
 
 /// The name of the time zone that a link points to. In the image, the link points to another link.

@@ -11,11 +11,11 @@ mod screen;
 mod view;
 
 use crate::Socket;
+use crate::password::JoinKeys;
 use anyhow::Context as _;
 use clap::Args;
 use client::ApiClient;
 use page::PageWatch;
-pub use page::{AskPassword, PagePassword};
 use render::{Line, render};
 use screen::{Kind, Terminal, update};
 use std::io::Write as _;
@@ -30,7 +30,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// After this time without a response, the daemon counts as down.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-pub(crate) const EXAMPLES: &str = "\
+/// Examples for `--help`.
+pub const EXAMPLES: &str = "\
 Examples:
   bramble console           show the screen until Ctrl-C; any key redraws it
   bramble console --once    print it once, for a log or a script
@@ -48,9 +49,21 @@ pub struct Console {
     socket: Socket,
 }
 
-pub(crate) async fn run(console: Console, password: AskPassword) -> anyhow::Result<()> {
-    let mut page = PageWatch::new(password);
-    let api_client = console.socket.local_client();
+/// Draws the screen.
+///
+/// # Errors
+/// If the terminal can't be written to.
+pub fn run(console: Console, keys: JoinKeys) -> anyhow::Result<()> {
+    let runtime = client::runtime()?;
+    let done = runtime.block_on(draw(console, keys));
+    // A blocked read of standard input must not keep the process alive.
+    runtime.shutdown_background();
+    done
+}
+
+async fn draw(console: Console, keys: JoinKeys) -> anyhow::Result<()> {
+    let mut page = PageWatch::new(keys);
+    let api_client = console.socket.local_client()?;
     if console.once {
         let (width, height) = screen::size();
         let mut view = view::look(&api_client, ANSWER_TIMEOUT).await;

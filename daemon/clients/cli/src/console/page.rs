@@ -1,8 +1,8 @@
 //! The web page's password, for whoever stands before the board: who can read its screen can also take its card.
 
 use super::ANSWER_TIMEOUT;
+use crate::password::{JoinKeys, cluster, first};
 use client::ApiClient;
-use futures::future::LocalBoxFuture;
 use model::Hidden;
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -16,7 +16,7 @@ const MAX_AGE: Duration = Duration::from_secs(30);
 
 /// The page's password, as far as this board can tell.
 #[derive(Clone, Debug)]
-pub enum PagePassword {
+pub(crate) enum PagePassword {
     /// The first one.
     First(Hidden<String>),
     /// Somebody has changed it: then those who may know it do.
@@ -25,18 +25,30 @@ pub enum PagePassword {
     Unknown,
 }
 
-/// Finds the page's password.
-pub type AskPassword = for<'a> fn(&'a ApiClient) -> LocalBoxFuture<'a, PagePassword>;
+/// The console shows the password until it is changed.
+async fn for_screen(api_client: &ApiClient, keys: JoinKeys) -> PagePassword {
+    let Ok(cluster) = cluster(api_client).await else {
+        return PagePassword::Unknown;
+    };
+    let labels = cluster.spec.labels.unwrap_or_default();
+    if model::settings::ADMIN_PASSWORD.is_set(&labels) {
+        return PagePassword::Changed;
+    }
+    match first(api_client, keys).await {
+        Ok(Some(first)) => PagePassword::First(first),
+        Ok(None) | Err(_) => PagePassword::Unknown,
+    }
+}
 
 /// Asks for the page from time to time.
 pub(crate) struct PageWatch {
-    ask: AskPassword,
+    keys: JoinKeys,
     last: Option<(Instant, Option<PagePassword>)>,
 }
 
 impl PageWatch {
-    pub fn new(ask: AskPassword) -> Self {
-        Self { ask, last: None }
+    pub fn new(keys: JoinKeys) -> Self {
+        Self { keys, last: None }
     }
 
     /// The page's password; none if this board does not show it.
@@ -49,7 +61,7 @@ impl PageWatch {
         let is_shown = timeout(ANSWER_TIMEOUT, TcpStream::connect((Ipv4Addr::LOCALHOST, PORT))).await;
         let page = match is_shown {
             Ok(Ok(_)) => {
-                let asked = timeout(ANSWER_TIMEOUT, (self.ask)(api_client)).await;
+                let asked = timeout(ANSWER_TIMEOUT, Box::pin(for_screen(api_client, self.keys))).await;
                 Some(asked.unwrap_or(PagePassword::Unknown))
             }
             _ => None,

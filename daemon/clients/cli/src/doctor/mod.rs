@@ -16,6 +16,7 @@ mod verdicts;
 
 pub(crate) use task::run as run_task;
 
+use crate::platform::Signals;
 use crate::terminal::show_progress;
 use crate::{Output, Socket, print_json};
 use anyhow::{Context as _, bail, ensure};
@@ -27,7 +28,6 @@ use model::Timestamp;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::time::Duration;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{Instant, timeout};
 
 pub(crate) const EXAMPLES: &str = "\
@@ -62,8 +62,7 @@ pub struct Doctor {
 struct Run {
     api_client: ApiClient,
     findings: Findings,
-    /// Ctrl-C, `kill`, and a terminal that has closed.
-    signals: [Signal; 3],
+    signals: Signals,
 }
 
 type Work<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
@@ -81,15 +80,8 @@ async fn with_progress<T>(what: &str, mut work: Work<'_, T>) -> T {
 }
 
 /// A step that a signal interrupts, also one that has come before. Returns none then.
-async fn step<T>(signals: &mut [Signal; 3], what: &str, work: Work<'_, T>) -> Option<T> {
-    let [interrupt, terminate, hangup] = signals;
-    tokio::select! {
-        biased;
-        _ = interrupt.recv() => None,
-        _ = terminate.recv() => None,
-        _ = hangup.recv() => None,
-        done = with_progress(what, work) => Some(done),
-    }
+async fn step<T>(signals: &mut Signals, what: &str, work: Work<'_, T>) -> Option<T> {
+    signals.unless_signalled(with_progress(what, work)).await
 }
 
 impl Run {
@@ -168,11 +160,7 @@ pub(crate) async fn run(options: Doctor) -> anyhow::Result<()> {
             is_quiet: options.output.json,
             ..Findings::default()
         },
-        signals: [
-            signal(SignalKind::interrupt())?,
-            signal(SignalKind::terminate())?,
-            signal(SignalKind::hangup())?,
-        ],
+        signals: Signals::catch()?,
     };
     run.findings.extend(found);
     let image = (!options.offline).then_some(options.image.as_str());

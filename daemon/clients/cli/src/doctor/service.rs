@@ -289,7 +289,7 @@ fn judge_call(from: &Trial<'_>, to: &Trial<'_>) -> Finding {
 
 /// Calls the first service's published port at every board.
 async fn try_port(api_client: &ApiClient, trials: &[Trial<'_>]) -> Vec<Finding> {
-    let (Some(first), Ok(_)) = (trials.first(), api_client.process().await) else {
+    let Some(first) = trials.first().filter(|_| api_client.is_local()) else {
         return vec![Finding::note(
             "port",
             "a published port is tried only if the doctor runs on a board".to_owned(),

@@ -1,21 +1,19 @@
 //! `bramble files download`
 
 use super::{CopyOptions, Remote, local_links};
+use crate::platform;
 use crate::terminal::{show_progress, size};
 use anyhow::{Context as _, ensure};
 use management::api;
-use model::{FileEntry, FileKind, Timestamp, file_name_bytes, file_path};
+use model::{FileEntry, FileKind, Timestamp, file_path};
 use std::collections::HashMap;
-use std::ffi::OsString;
-use std::fs::{self, DirBuilder, File, Permissions};
+use std::fs;
 use std::io::{self, ErrorKind, IsTerminal as _};
-use std::os::unix::ffi::OsStringExt as _;
-use std::os::unix::fs::{
-    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, lchown,
-};
 use std::path::{Path, PathBuf};
 
 const TAKEN: &str = "another file has this name: add --replace to replace it";
+const NO_SUCH_NAMES: &str =
+    "this computer allows no such name; rename the file, or download an archive with -";
 
 /// What is left to do for a place of this computer.
 enum Step {
@@ -31,6 +29,7 @@ pub(super) async fn run(
     folder: &Path,
     options: CopyOptions,
 ) -> anyhow::Result<()> {
+    options.check()?;
     let top = remote.page(path, None).await?.entry;
     if folder == Path::new("-") {
         return print(remote, path, top.kind).await;
@@ -41,7 +40,8 @@ pub(super) async fn run(
         &top.name
     };
     fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
-    let mut open = vec![(Step::Fetch(path.to_owned()), below(folder, name)?, top)];
+    let target = below(folder, name)?.with_context(|| format!("{name:?}: {NO_SUCH_NAMES}"))?;
+    let (mut open, mut left_out) = (vec![(Step::Fetch(path.to_owned()), target, top)], 0_u64);
     let (mut downloaded, mut twins) = (0, HashMap::<(u64, u64, Timestamp), PathBuf>::new());
     while let Some((step, target, entry)) = open.pop() {
         let named = || format!("{target:?}");
@@ -52,11 +52,14 @@ pub(super) async fn run(
                 let mode = open_folder(&target, &entry, options).with_context(named)?;
                 open.push((Step::Close(mode), target.clone(), entry.clone()));
                 for inner in remote.entries(&path).await?.1.into_iter().rev() {
-                    open.push((
-                        Step::Fetch(file_path(&path, &inner.name)),
-                        below(&target, &inner.name)?,
-                        inner,
-                    ));
+                    let path = file_path(&path, &inner.name);
+                    match below(&target, &inner.name)? {
+                        Some(target) => open.push((Step::Fetch(path), target, inner)),
+                        None => {
+                            eprintln!("{path:?} is left out: {NO_SUCH_NAMES}");
+                            left_out += 1;
+                        }
+                    }
                 }
             }
             (Step::Fetch(path), FileKind::File, _) => {
@@ -78,6 +81,7 @@ pub(super) async fn run(
     }
     show_progress("");
     println!("Files downloaded: {downloaded}");
+    ensure!(left_out == 0, "entries left out: {left_out}");
     Ok(())
 }
 
@@ -97,13 +101,13 @@ async fn print(remote: &Remote<'_>, path: &str, kind: FileKind) -> anyhow::Resul
         .context("the archive is incomplete; if an app changes these files, stop the app first")
 }
 
-/// A board must not choose where this computer writes.
-fn below(folder: &Path, name: &str) -> anyhow::Result<PathBuf> {
+/// A board must not choose where this computer writes. None if this computer has no such names.
+fn below(folder: &Path, name: &str) -> anyhow::Result<Option<PathBuf>> {
     ensure!(
         !["", ".", ".."].contains(&name) && !name.contains('/'),
         "the board lists the invalid name {name:?}"
     );
-    Ok(folder.join(OsString::from_vec(file_name_bytes(name))))
+    Ok(platform::local_name(name).map(|name| folder.join(name)))
 }
 
 /// The mode of a copy. It is private if the board names none. No file becomes set-user-ID: any app could have left such a program.
@@ -125,14 +129,12 @@ fn if_possible(change: io::Result<()>) -> io::Result<bool> {
 }
 
 fn set_mode(at: &Path, mode: u32) -> io::Result<()> {
-    if_possible(fs::set_permissions(at, Permissions::from_mode(mode))).map(drop)
+    if_possible(platform::set_mode(at, mode)).map(drop)
 }
 
 fn set_owner(at: &Path, entry: &FileEntry, options: CopyOptions) -> anyhow::Result<()> {
     match entry.owner.filter(|_| options.owners) {
-        Some(owner) => {
-            lchown(at, Some(owner.user), Some(owner.group)).context("setting the owner, which only root may")
-        }
+        Some(owner) => platform::set_owner(at, owner).context("setting the owner, which only root may"),
         None => Ok(()),
     }
 }
@@ -140,7 +142,7 @@ fn set_owner(at: &Path, entry: &FileEntry, options: CopyOptions) -> anyhow::Resu
 /// Provides a folder that the user can write to, and returns its final mode. An existing folder keeps its mode.
 fn open_folder(target: &Path, entry: &FileEntry, options: CopyOptions) -> anyhow::Result<u32> {
     let mode = match target.symlink_metadata().ok() {
-        Some(old) if old.is_dir() => old.mode() & 0o7777,
+        Some(old) if old.is_dir() => platform::mode(&old).unwrap_or_else(|| mode_of(entry)),
         old => {
             if old.is_some() {
                 ensure!(
@@ -149,7 +151,7 @@ fn open_folder(target: &Path, entry: &FileEntry, options: CopyOptions) -> anyhow
                 );
                 fs::remove_file(target)?;
             }
-            DirBuilder::new().mode(0o700).create(target)?;
+            platform::create_private_folder(target)?;
             mode_of(entry)
         }
     };
@@ -158,14 +160,14 @@ fn open_folder(target: &Path, entry: &FileEntry, options: CopyOptions) -> anyhow
 }
 
 fn close_folder(target: &Path, entry: &FileEntry, mode: u32, options: CopyOptions) -> anyhow::Result<()> {
-    if_possible(File::open(target)?.set_modified(entry.modified.try_into()?))?;
+    if_possible(platform::set_folder_time(target, entry.modified.try_into()?))?;
     set_mode(target, mode)?;
     set_owner(target, entry, options)
 }
 
 /// Returns false if the file system refuses the link.
 fn save_link(target: &Path, entry: &FileEntry, to: &str, options: CopyOptions) -> anyhow::Result<bool> {
-    let to = PathBuf::from(OsString::from_vec(file_name_bytes(to)));
+    let to = PathBuf::from(platform::local_path(to));
     if target.read_link().ok().as_ref() != Some(&to) {
         if target.symlink_metadata().is_ok() {
             ensure!(options.replace, TAKEN);
@@ -207,21 +209,17 @@ async fn save(
         }
         ensure!(options.replace, TAKEN);
         // A file that the user has made private stays private.
-        mode &= old.mode() | 0o700;
+        mode &= platform::mode(&old).unwrap_or(mode) | 0o700;
     }
     let part = draft_of(target);
     if twin.is_some_and(|twin| fs::hard_link(twin, &part).is_ok()) {
         return Ok(fs::rename(&part, target).inspect_err(|_| drop(fs::remove_file(&part)))?);
     }
-    let file = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&part)?;
+    let file = platform::create_private(&part)?;
     let saved = async {
         fetch(remote, path, &file).await?;
         file.set_modified(entry.modified.try_into()?)?;
-        if_possible(file.set_permissions(Permissions::from_mode(mode)))?;
+        set_mode(&part, mode)?;
         set_owner(&part, entry, options)?;
         Ok(fs::rename(&part, target)?)
     };

@@ -1,34 +1,30 @@
 //! Tells the user's own symbolic links from downloaded ones, whose targets any app may have chosen.
 
-use nix::fcntl::AT_FDCWD;
-use nix::sys::stat::{UtimensatFlags, utimensat};
-use nix::sys::time::TimeSpec;
+use crate::platform;
 use std::fs::{self, Metadata};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{MetadataExt as _, symlink};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 
 /// The modification time that marks a downloaded link: 2000-01-01 12:00 UTC. Linux allows no user attributes on links, and a time also
 /// survives `mv`, `cp -a` and `tar`.
-const MARK: i64 = 946_728_000;
+const MARK: Duration = Duration::from_secs(946_728_000);
 /// The most links on the way to one folder, as in Linux.
 const MAX_LINKS: usize = 40;
 
 fn is_marked(link: &Metadata) -> bool {
-    link.mtime() == MARK
+    link.modified().is_ok_and(|time| time == UNIX_EPOCH + MARK)
 }
 
 /// Makes a link at `draft`, and gives it its name only once it has the mark.
 pub(super) fn create(to: &Path, draft: &Path, name: &Path) -> io::Result<()> {
-    symlink(to, draft)?;
-    mark(draft)
+    platform::create_link(to, draft, MARK)
+        .and_then(|()| check_mark(draft))
         .and_then(|()| fs::rename(draft, name))
         .inspect_err(|_| drop(fs::remove_file(draft)))
 }
 
-fn mark(link: &Path) -> io::Result<()> {
-    let time = TimeSpec::new(MARK, 0);
-    utimensat(AT_FDCWD, link, &time, &time, UtimensatFlags::NoFollowSymlink)?;
+fn check_mark(link: &Path) -> io::Result<()> {
     match is_marked(&link.symlink_metadata()?) {
         true => Ok(()),
         false => Err(ErrorKind::Unsupported.into()),
@@ -61,6 +57,7 @@ fn resolve(mut folder: PathBuf, path: &Path, links: &mut usize) -> Option<PathBu
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::os::unix::fs::symlink;
 
     #[test]
     fn only_the_users_own_links_lead_to_folders() {

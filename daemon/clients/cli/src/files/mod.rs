@@ -72,6 +72,17 @@ pub struct CopyOptions {
     owners: bool,
 }
 
+impl CopyOptions {
+    /// Fails if this computer can't follow the options.
+    fn check(self) -> anyhow::Result<()> {
+        ensure!(
+            !(self.owners && cfg!(windows)),
+            "files on Windows have no numeric owners: leave out --owners, and use bramble files chown"
+        );
+        Ok(())
+    }
+}
+
 /// Subcommands of `bramble files`.
 #[derive(Subcommand)]
 pub enum Command {

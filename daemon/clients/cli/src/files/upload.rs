@@ -4,18 +4,14 @@
 
 use super::archive::name_left_out;
 use super::{CopyOptions, Remote, is_taken, with_advice};
+use crate::platform;
 use crate::terminal::{show_progress, size};
 use anyhow::{anyhow, ensure};
 use client::{ApiClient, Upload};
-use model::{
-    FileChange, FileKind, FileOwner, FileUpload, Replace, file_name_bytes, file_name_text, file_path,
-};
+use model::{FileChange, FileKind, FileUpload, Replace, file_name_text, file_path};
 use std::collections::{HashMap, HashSet};
-use std::ffi::OsString;
 use std::fs::FileType;
 use std::io::{self, SeekFrom};
-use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use tar::EntryType;
 use tokio::io::AsyncSeekExt as _;
@@ -45,11 +41,12 @@ pub(super) async fn run(
     folder: &str,
     options: CopyOptions,
 ) -> anyhow::Result<()> {
+    options.check()?;
     let mut tops = Vec::new();
     for source in sources.iter().rev() {
         let real = source.canonicalize().map_err(unreadable(source))?;
         let name = source.file_name().or(real.file_name()).unwrap_or_default();
-        tops.push((file_path(folder, &file_name_text(name.as_bytes())), real));
+        tops.push((file_path(folder, &file_name_text(name.as_encoded_bytes())), real));
     }
     send_all(remote, &scan(tops)?, options).await
 }
@@ -114,12 +111,12 @@ fn scan(mut open: Vec<(String, PathBuf)>) -> anyhow::Result<Vec<Item>> {
             for entry in source.read_dir().map_err(unreadable(&source))? {
                 let entry = entry.map_err(unreadable(&source))?;
                 open.push((
-                    file_path(&path, &file_name_text(entry.file_name().as_bytes())),
+                    file_path(&path, &file_name_text(entry.file_name().as_encoded_bytes())),
                     entry.path(),
                 ));
             }
         }
-        let identity = (metadata.is_file() && metadata.nlink() > 1).then(|| (metadata.dev(), metadata.ino()));
+        let identity = platform::shared_identity(&metadata);
         items.push(Item {
             path,
             source,
@@ -205,7 +202,7 @@ async fn send_bare(remote: &Remote<'_>, all: &[Bare<'_>], options: CopyOptions) 
 }
 
 fn append(archive: &mut tar::Builder<Vec<u8>>, item: &Item, first: Option<&str>) -> io::Result<()> {
-    let member = |path: &str| OsString::from_vec(file_name_bytes(&format!(".{path}")));
+    let member = |path: &str| platform::local_path(&format!(".{path}"));
     let (mut header, name) = (tar::Header::new_gnu(), member(&item.path));
     header.set_metadata(&item.source.symlink_metadata()?);
     header.set_size(0);
@@ -234,11 +231,8 @@ async fn send(remote: &Remote<'_>, source: &Path, path: String, options: CopyOpt
         } else {
             Replace::Nothing
         },
-        mode: Some(metadata.mode() & 0o7777),
-        owner: options.owners.then(|| FileOwner {
-            user: metadata.uid(),
-            group: metadata.gid(),
-        }),
+        mode: platform::mode(&metadata),
+        owner: platform::owner(&metadata).filter(|_| options.owners),
     };
     let call =
         |upload: &FileUpload| management::api::upload_file(&remote.place.node, &remote.place.volume, upload);

@@ -101,3 +101,34 @@ pub(crate) async fn set(
     };
     Ok(api_client.change("/swarm", apply).await?)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PAGE: &str = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../",
+        "docs/reference/settings.md"
+    );
+    const HEAD: &str = "| name | meaning | values | default | more |\n|---|---|---|---|---|\n";
+
+    /// The code generates the first three columns of the page's table. The other two are written in the page, and kept.
+    #[test]
+    fn the_manual_has_each_setting() {
+        let page = std::fs::read_to_string(PAGE).unwrap();
+        let (before, rest) = page.split_once(HEAD).unwrap();
+        let (old_rows, after) = rest.split_once("\n\n").unwrap();
+
+        let line = |row: &Row| {
+            let start = format!("| `{}` |", name(row));
+            let old = old_rows.lines().find(|line| line.starts_with(&start));
+            let written = old.and_then(|line| line.splitn(5, '|').nth(4));
+            let written = written
+                .unwrap_or_else(|| panic!("{PAGE} lacks a row with a default: {start} | | DEFAULT | LINK |"));
+            format!("{start} {} | {} |{written}\n", row.about, row.allowed)
+        };
+        let table: String = rows().map(line).collect();
+        verdict::check_generated(PAGE, &format!("{before}{HEAD}{table}\n{after}"));
+    }
+}

@@ -4,7 +4,7 @@ mod show;
 
 use clap::{ArgGroup, Args};
 use client::ApiClient;
-use client::Host;
+use client::{Choice, Prompts};
 use model::AppUpdateMode;
 use show::ShowUpdate;
 use std::path::PathBuf;
@@ -64,8 +64,8 @@ pub struct Update {
     /// URL of the latest release's bundle; "" for the one that the boards' image names.
     #[arg(long, value_name = "URL")]
     releases_url: Option<String>,
-    /// Cluster to update: a file from `bramble context create`, with the admin role.
-    #[arg(long, value_name = "FILE")]
+    /// Docker context of the cluster, or its file, with the admin role.
+    #[arg(long, value_name = "NAME")]
     context: Option<PathBuf>,
     /// Engine API of a manager [default: the one in DOCKER_HOST, else /run/docker.sock].
     #[arg(long, value_name = "HOST")]
@@ -83,9 +83,12 @@ pub struct Update {
 /// # Errors
 /// A board that could not be updated, and the reason.
 pub(crate) async fn run(arguments: &Update) -> anyhow::Result<()> {
-    let host = Host::find(arguments.context.as_deref(), arguments.host.as_deref())?;
-    let is_here = matches!(host, Host::Unix(_));
-    let api_client = ApiClient::at(host);
+    let choice = Choice {
+        host: arguments.host.clone(),
+        context: arguments.context.clone(),
+    };
+    // Unlike the other commands, an update must reach boards of any release.
+    let api_client = ApiClient::at(choice.open(Prompts::Allowed)?);
     let source = match (&arguments.url, &arguments.bundle) {
         (Some(url), _) => Source::Url(url.clone()),
         (None, Some(file)) => Source::File(file.clone()),
@@ -98,7 +101,7 @@ pub(crate) async fn run(arguments: &Update) -> anyhow::Result<()> {
     };
     let (rollout, plan) = Rollout::prepare(&api_client, source.clone(), options).await?;
     println!("{source}: version {} for {}", plan.version, plan.compatible);
-    if is_here && !rollout.is_operation() {
+    if api_client.is_local() && !rollout.is_operation() {
         println!(
             "This command exits when this board reboots. Run it again then, or the board stays drained and \
              takes no tasks."

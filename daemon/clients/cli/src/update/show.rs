@@ -37,7 +37,7 @@ impl ShowUpdate {
             // Up to the table's first line.
             print!("\x1b[{}A", self.standing);
         }
-        let width = width(std::io::stdout());
+        let width = width(crate::platform::window_size(std::io::stdout()));
         for line in lines {
             println!("\r{}\x1b[K", fitted(line, width));
         }

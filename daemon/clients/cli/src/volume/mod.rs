@@ -66,7 +66,7 @@ pub struct Move {
     /// Source board, if several boards have volumes with these names.
     #[arg(long, value_name = "BOARD")]
     from: Option<String>,
-    /// Confirm that the destination has the same files in all folders that the containers mount.
+    /// Confirm that the destination has the same files in the folders that containers mount.
     #[arg(long)]
     same_folders: bool,
     /// Data disk of the destination, or "card" [default: where its new volumes go].

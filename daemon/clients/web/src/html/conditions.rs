@@ -78,12 +78,17 @@ fn details(condition: &Condition) -> Markup {
     html! { details.quiet { summary { "Details" } p { (with_commands(&condition.text())) } } }
 }
 
+pub(super) fn manual_link(kind: ConditionKind) -> Markup {
+    html! { p.quiet { a href=(crate::manual::remedy(kind)) target="manual" { "Help in the manual" } } }
+}
+
 fn lost_entry(view: &View<'_>, lost: &Lost<'_>, has_steps: bool) -> Markup {
     html! {
         li.row.entry.lost-part id={ "lost-" (remedies::id(lost.condition)) } {
             div { (heading(view, lost.condition, &lost.heading(view), "Offline ")) }
             (lost.remedies(view, has_steps))
             (details(lost.condition))
+            (manual_link(lost.condition.kind))
         }
     }
 }
@@ -103,6 +108,7 @@ fn entry(view: &View<'_>, condition: &Condition, has_steps: bool, can_dismiss: b
                 @if !condition.advice.is_empty() {
                     @if has_remedy { (details(condition)) } @else { p.quiet { "What to do: " (with_commands(&condition.advice)) } }
                 }
+                (manual_link(condition.kind))
             }
             (remedies::button(view, condition, !has_steps))
             @if can_dismiss { (notes::dismiss()) }

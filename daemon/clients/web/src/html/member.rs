@@ -43,6 +43,7 @@ pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Mark
                     p data-own {}
                 }
                 @if !steps.is_empty() { div.buttons { @for (link, label) in steps { a.button href=(link) { (label) } } } }
+                @if row.remedy.is_some() { (super::conditions::manual_link(model::ConditionKind::TasksFailing)) }
             }
         }
     }

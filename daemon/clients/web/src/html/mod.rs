@@ -167,7 +167,10 @@ fn header(view: &View<'_>, apps: &[App<'_>]) -> Markup {
             b { (state.own.cluster_title.as_ref().or(state.own.cluster.as_ref()).unwrap_or(&state.own.name)) }
             (summary::summary(state.silence.is_some(), summary::concern(view, apps), state.nodes.len()))
             @if !view.is_admin() { span.quiet { "Role: " (view.role) } }
-            button.plain type="button" data-act="sign-out" { "Sign out" }
+            div.corner {
+                a.button.plain href=(crate::manual::HOME) target="manual" { "Manual" }
+                button.plain type="button" data-act="sign-out" { "Sign out" }
+            }
             // Shown only while this board does not answer.
             @if !others.is_empty() {
                 div.elsewhere {

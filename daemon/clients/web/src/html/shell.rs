@@ -47,6 +47,7 @@ fn sign_in(name: &str, encrypted: Option<&str>) -> Markup {
                 "On a new cluster, it is the password that you typed into Imager. Otherwise run " code { "bramble password" }
                 " on a board, or connect a screen. To reset it, put " code { "new-password" } " into a card's " code { "bramble.toml" } "."
             }
+            p.quiet { a href=(crate::manual::HOME) { "Read the manual" } }
             p.quiet { "Looking for your apps? An administrator can put them on a page without a password, under Settings, Household." }
             @if let Some(url) = encrypted {
                 p #encrypt .quiet hidden {

@@ -1,19 +1,15 @@
 //! New and typed keys of repositories.
 
-use anyhow::Context as _;
 use model::backup_key;
-use std::io::Read as _;
 
 pub use backup_key::typed;
 
 /// A new key.
 ///
 /// # Errors
-/// If the kernel gives no random bytes.
+/// If the system gives no random bytes.
 pub(super) fn new() -> anyhow::Result<String> {
-    let mut random = [0; backup_key::LENGTH];
-    let kernel = std::fs::File::open("/dev/urandom").and_then(|mut kernel| kernel.read_exact(&mut random));
-    kernel.context("/dev/urandom")?;
+    let random = model::password::random_bytes().map_err(anyhow::Error::msg)?;
     Ok(backup_key::generate(random))
 }
 

@@ -233,6 +233,7 @@ const MISC: &[Piece] = &[
     piece("containerd2", 3, &[&BUILD], Containerd2(ENGINE)),
     piece("scripts", 2, &[&SETUP], Shell(&["hardware/test"])),
     piece("cross", 3, &[&SETUP], Shell(&["cross/test --quick"])),
+    piece("laptops", 4, &[], Shell(&["cross/laptops"])),
     piece("fuzz", 11, &[], Shell(&[FUZZ])),
     piece("install", 9, &[&SETUP], Shell(&["cargo lab install"])),
     piece("guest", 20, &[&SETUP], Shell(&["tests/lab/guest"])),

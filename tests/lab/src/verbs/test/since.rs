@@ -11,15 +11,16 @@ use super::groups::GROUPS;
 const WITHOUT_IMAGE: &[&str] = &["stories", "upgrade", "kernel", "failover", "misc"];
 
 /// Folders, and the only groups that their files call for.
-const RULES: [(&[&str], &[&str]); 5] = [
+const RULES: [(&[&str], &[&str]); 6] = [
     (
         &["daemon/docs/", "daemon/clients/web/", "tests/clients/"],
         &["stories"],
     ),
     (
-        &["daemon/api/", "daemon/apps/", "daemon/clients/"],
-        &["stories", "upgrade"],
+        &["daemon/apps/", "daemon/clients/"],
+        &["stories", "upgrade", "misc"],
     ),
+    (&["daemon/api/"], &["stories", "upgrade"]),
     (
         &[
             "daemon/cluster/",

@@ -1,7 +1,8 @@
 //! `bramble app exec`: a command in a service's running container.
 
 use super::check_started;
-use super::process::{Process, Signals, exit_code, window_size};
+use super::process::{Process, exit_code, window_size};
+use crate::platform::Signals;
 use anyhow::{Context as _, bail};
 use clap::Args;
 use client::ApiClient;

@@ -1,6 +1,7 @@
 //! `bramble app run`: a command in a [one-off container](model::one_off).
 
-use super::process::{Process, Signals, exit_code, window_size};
+use super::process::{Process, exit_code, window_size};
+use crate::platform::Signals;
 use crate::terminal::show_progress;
 use anyhow::Context as _;
 use clap::Args;

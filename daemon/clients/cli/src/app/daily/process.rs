@@ -2,18 +2,17 @@
 
 use crate::app::manage::variable;
 use crate::app::name;
+use crate::platform::{self, InputMode, PIPE_CLOSED, Signals};
 use anyhow::Context as _;
 use clap::Args;
 use client::{ApiClient, Attached, ProgramOutput};
 use futures::TryStreamExt as _;
 use http::Method;
 use model::log::Source;
-use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 use serde_json::{Value, json};
 use std::future::pending;
 use std::io::{self, ErrorKind, IsTerminal as _, stdin, stdout};
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 
 /// Bytes of input that are read at once.
@@ -91,7 +90,8 @@ impl Process {
         Attached { mut input, output }: Attached,
         signals: &mut Signals,
     ) -> anyhow::Result<Option<u8>> {
-        let _mode = (self.has_tty() && self.interactive).then(RawMode::enter);
+        // With --tty, standard input need not be a terminal.
+        let _mode = (self.has_tty() && self.interactive).then(InputMode::raw);
         let send = async {
             if self.interactive {
                 send_input(&mut input).await.context("reading standard input")?;
@@ -100,7 +100,7 @@ impl Process {
             let _ = input.shutdown().await;
             pending::<anyhow::Result<Option<u8>>>().await
         };
-        let mut resized = signal(SignalKind::window_change())?;
+        let mut resized = platform::resizes()?;
         let resize = async {
             while self.has_tty() && resized.recv().await.is_some() {
                 let [rows, columns] = window_size();
@@ -122,7 +122,7 @@ impl Process {
 
 /// Rows and columns; zeros without a terminal.
 pub(super) fn window_size() -> [u16; 2] {
-    tcgetwinsize(stdout()).map_or([0, 0], |size| [size.ws_row, size.ws_col])
+    platform::window_size(stdout())
 }
 
 /// A program's exit code in a reply.
@@ -159,7 +159,7 @@ async fn print_output(mut output: ProgramOutput) -> anyhow::Result<Option<u8>> {
         };
         match written {
             Err(error) if error.kind() == ErrorKind::BrokenPipe => {
-                return Ok(Some(code_of(SignalKind::pipe())));
+                return Ok(Some(PIPE_CLOSED));
             }
             written => written.context("writing the command's output")?,
         }
@@ -170,58 +170,6 @@ async fn print_output(mut output: ProgramOutput) -> anyhow::Result<Option<u8>> {
 async fn write(to: &mut (impl AsyncWrite + Unpin), data: &[u8]) -> io::Result<()> {
     to.write_all(data).await?;
     to.flush().await
-}
-
-/// The signals that end this command. They are caught, so that the terminal is restored and no container is left.
-pub(super) struct Signals {
-    hangup: Signal,
-    interrupt: Signal,
-    terminate: Signal,
-}
-
-impl Signals {
-    pub fn catch() -> io::Result<Self> {
-        Ok(Self {
-            hangup: signal(SignalKind::hangup())?,
-            interrupt: signal(SignalKind::interrupt())?,
-            terminate: signal(SignalKind::terminate())?,
-        })
-    }
-
-    /// Waits for a signal, and returns its exit code.
-    pub async fn next(&mut self) -> u8 {
-        tokio::select! {
-            _ = self.hangup.recv() => code_of(SignalKind::hangup()),
-            _ = self.interrupt.recv() => code_of(SignalKind::interrupt()),
-            _ = self.terminate.recv() => code_of(SignalKind::terminate()),
-        }
-    }
-}
-
-/// The exit code that shells report for a signal.
-fn code_of(signal: SignalKind) -> u8 {
-    u8::try_from(128 + signal.as_raw_value()).unwrap_or(u8::MAX)
-}
-
-/// Passes every key on, Ctrl-C too, until the value is dropped.
-struct RawMode(Termios);
-
-impl RawMode {
-    /// None if standard input is no terminal.
-    fn enter() -> Option<Self> {
-        let before = tcgetattr(stdin()).ok()?;
-        let mut raw = before.clone();
-        raw.make_raw();
-        tcsetattr(stdin(), OptionalActions::Now, &raw).ok()?;
-        Some(Self(before))
-    }
-}
-
-impl Drop for RawMode {
-    fn drop(&mut self) {
-        // The terminal may have hung up.
-        let _ = tcsetattr(stdin(), OptionalActions::Now, &self.0);
-    }
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ mod switch;
 
 use super::manage::variable;
 use crate::Output;
+use crate::platform::Signals;
 use crate::question::confirm;
 use crate::terminal::{show_progress, table};
 use anyhow::{Context as _, Result, anyhow, ensure};
@@ -24,11 +25,9 @@ use apps::import::OldProject;
 use clap::Args;
 use client::ApiClient;
 use engine::{Engine, Summary};
-use futures::future::LocalBoxFuture;
 use probe::Probe;
 use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use workflows::copy::Reader;
 
 pub(super) const EXAMPLES: &str = "\
@@ -92,32 +91,6 @@ struct Job {
     loader: Loader,
     /// Set by the plan, if there is data to copy.
     reader: OnceCell<Reader>,
-}
-
-/// The signals after which the command cleans up: Ctrl-C, `kill`, and a closed terminal.
-struct Signals([Signal; 3]);
-
-impl Signals {
-    fn catch() -> Result<Self> {
-        Ok(Self([
-            signal(SignalKind::interrupt())?,
-            signal(SignalKind::terminate())?,
-            signal(SignalKind::hangup())?,
-        ]))
-    }
-
-    /// Runs work until it ends or a signal arrives.
-    async fn guard<T>(&mut self, work: LocalBoxFuture<'_, Result<T>>) -> Result<T> {
-        let [interrupt, terminate, hangup] = &mut self.0;
-        tokio::select! {
-            biased;
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-            _ = hangup.recv() => {}
-            done = work => return done,
-        }
-        Err(anyhow!("interrupted"))
-    }
 }
 
 pub(super) async fn run(options: Box<Import>, cluster: &ApiClient) -> Result<()> {

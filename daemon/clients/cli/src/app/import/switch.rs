@@ -1,10 +1,11 @@
 //! The downtime: from the stop of the old project to a healthy app, or back.
 
+use super::Job;
 use super::plan::Plan;
-use super::{Job, Signals};
 use crate::app::remedy::ProgramFailure;
 use crate::app::report;
 use crate::app::rollout::{self, Deployed};
+use crate::platform::Signals;
 use crate::terminal::tell;
 use anyhow::{Result, anyhow, bail, ensure};
 use apps::import::record;

@@ -54,19 +54,20 @@ impl Credentials {
     }
 
     /// These, with another password for a role.
-    pub(crate) fn with(&self, role: AccessRole, record: String) -> Self {
+    #[must_use]
+    pub fn with(&self, role: AccessRole, record: String) -> Self {
         let mut all = self.0.clone();
         all.insert(role, Credential::Chosen(Hidden::new(record)));
         Self(all)
     }
 
     /// The text that proves the password of a role, if that has one.
-    pub(crate) fn of(&self, role: AccessRole) -> Option<&str> {
+    pub fn of(&self, role: AccessRole) -> Option<&str> {
         self.0.get(&role).map(Credential::text)
     }
 
     /// The role that a password opens, and the text that proves it. Takes a while.
-    pub(crate) fn opened_by(&self, password: &str) -> Option<(AccessRole, &str)> {
+    pub fn opened_by(&self, password: &str) -> Option<(AccessRole, &str)> {
         // The role with the most rights first.
         let mut all = self.0.iter().rev();
         let (role, credential) = all.find(|(_, credential)| credential.is(password))?;

@@ -2,7 +2,7 @@
 
 use clap::Command;
 
-pub const EXAMPLES: &str = "\
+const EXAMPLES: &str = "\
 Examples:
   bramble status                         is all well, and if not, what to do
   bramble app install immich             install a ready app
@@ -11,10 +11,14 @@ Examples:
   bramble backup init /mnt/usb/backups   start nightly backups
   bramble password                       show the password of the web page, http://CLUSTER.local:2378
 
-Run bramble COMMAND --help for examples and details. Commands that list or show something take --json.
-The docker command works on any board too: docker node ls lists the boards.
-A board runs these commands by itself: daemon, setup, console, slot, confirm.
-Exit codes: 0 done, 1 failed, 2 wrong arguments, 3 an operation is incomplete, 4 it was cancelled.";
+Run bramble COMMAND --help for examples and details. Commands that list or show something take --json.";
+const EXIT_CODES: &str =
+    "Exit codes: 0 done, 1 failed, 2 wrong arguments, 3 an operation is incomplete, 4 it was cancelled.";
+
+/// The end of a program's help, around the lines that are that program's own.
+pub fn footer(own: &str) -> String {
+    format!("{EXAMPLES}\n{own}\n{EXIT_CODES}")
+}
 
 /// A title, and the names of its commands.
 type Group = (&'static str, &'static [&'static str]);
@@ -67,7 +71,7 @@ const APP: &[Group] = &[
 ];
 
 /// Groups the two long lists of the tree, and shortens the examples of the subcommands of `bramble app`.
-pub fn grouped(tree: Command) -> Command {
+pub(crate) fn grouped(tree: Command) -> Command {
     with_groups(
         tree.mut_subcommand("app", |app| with_groups(with_own_examples(app), APP)),
         TOP,

@@ -1,20 +1,19 @@
 //! `bramble password`: the passwords of the web page, and of routes with a sign-in. The cluster stores a hash of each password that a user has set. Until then, the
 //! administrators' password is derived from the join key, which boards keep in their state folder.
 
+use crate::{Output, Socket, print_json};
 use anyhow::{bail, ensure};
 use clap::Args;
-use cli::{Output, PagePassword, Socket, print_json};
 use client::ApiClient;
 use management::api;
 use model::password;
 use model::settings::{ROUTES_PASSWORD, Setting};
 use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, settings};
-use node::statedir::join_key::KeptJoinKey;
 use serde::Deserialize;
-use std::path::PathBuf;
-use web::Credentials;
+use std::path::{Path, PathBuf};
+use workflows::credentials::Credentials;
 
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   bramble password                              show the password of the web page
   bramble password --new                        generate a new password
@@ -27,6 +26,9 @@ The page is at http://CLUSTER.local:2378, and on that port of every board. Sign 
 belong to a service. The admin password gives full access. The view role is read-only, and the deploy role
 can also start and change services. Changing a password signs out everyone who used the old password.
 Until the admin password is changed, the password from Raspberry Pi Imager opens a new cluster's page too.";
+
+/// Reads the join key of the named cluster from a board's state folder. Only the daemon's program can.
+pub type JoinKeys = fn(&Path, &str) -> anyhow::Result<Option<Hidden<String>>>;
 
 /// `bramble password`
 #[derive(Args)]
@@ -56,15 +58,10 @@ fn role(text: &str) -> Result<AccessRole, String> {
     AccessRole::parse(text).ok_or_else(|| "must be view, deploy or admin".to_owned())
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// A message for the user.
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let runtime = client::runtime()?;
-    let api_client = arguments.socket.local_client();
+pub(crate) async fn run(arguments: Arguments, keys: JoinKeys) -> anyhow::Result<()> {
+    let api_client = arguments.socket.client()?;
     if arguments.routes {
-        return runtime.block_on(of_routes(&api_client, arguments));
+        return of_routes(&api_client, &arguments, keys).await;
     }
     let role = arguments.role;
     if arguments.off {
@@ -72,19 +69,19 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             role != AccessRole::Admin,
             "the admin password cannot be removed: use --new to change it"
         );
-        runtime.block_on(store(&api_client, &settings::password(role), None))?;
+        store(&api_client, &settings::password(role), None).await?;
         println!("Removed the password of the role {role}.");
         return Ok(());
     }
     if arguments.stdin {
         let password = ask()?;
-        runtime.block_on(choose(&api_client, Some(role), &password))?;
+        choose(&api_client, Some(role), &password, keys).await?;
         println!("The password is changed.");
         return Ok(());
     }
     let password = match arguments.new {
-        true => runtime.block_on(renew(&api_client, &settings::password(role)))?,
-        false => runtime.block_on(current(&api_client, role))?,
+        true => renew(&api_client, &settings::password(role)).await?,
+        false => current(&api_client, role, keys).await?,
     };
     show(&password, arguments.output)
 }
@@ -99,15 +96,15 @@ fn show(password: &Hidden<String>, output: Output) -> anyhow::Result<()> {
 
 fn ask() -> anyhow::Result<Hidden<String>> {
     let question = format!("New password, {} characters or more: ", password::MIN_LENGTH);
-    Ok(Hidden::new(cli::ask(&question)?))
+    Ok(Hidden::new(crate::question::ask(&question)?))
 }
 
-async fn of_routes(api_client: &ApiClient, arguments: &Arguments) -> anyhow::Result<()> {
+async fn of_routes(api_client: &ApiClient, arguments: &Arguments, keys: JoinKeys) -> anyhow::Result<()> {
     if arguments.off {
         store(api_client, &ROUTES_PASSWORD, None).await?;
         println!("Removed the password for routes. Nobody can sign in there now.");
     } else if arguments.stdin {
-        choose(api_client, None, &ask()?).await?;
+        choose(api_client, None, &ask()?, keys).await?;
         println!("The password is changed.");
     } else {
         ensure!(
@@ -120,7 +117,7 @@ async fn of_routes(api_client: &ApiClient, arguments: &Arguments) -> anyhow::Res
 }
 
 /// The current password, if it can be shown.
-async fn current(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hidden<String>> {
+async fn current(api_client: &ApiClient, role: AccessRole, keys: JoinKeys) -> anyhow::Result<Hidden<String>> {
     let new = match role {
         AccessRole::Admin => "bramble password --new".to_owned(),
         role => format!("bramble password --role {role} --new"),
@@ -133,7 +130,7 @@ async fn current(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hid
         role == AccessRole::Admin,
         "the role {role} has no password: run {new} to generate one"
     );
-    match first(api_client).await? {
+    match first(api_client, keys).await? {
         Some(password) => Ok(password),
         None => bail!(
             "the initial password cannot be shown: the cluster has no join key, or the board's state folder is not visible from here. \
@@ -143,32 +140,21 @@ async fn current(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hid
 }
 
 /// The initial password, derived from the join key, if this board has its cluster's key.
-async fn first(api_client: &ApiClient) -> anyhow::Result<Option<Hidden<String>>> {
+pub(crate) async fn first(api_client: &ApiClient, keys: JoinKeys) -> anyhow::Result<Option<Hidden<String>>> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
     struct Info {
         docker_root_dir: PathBuf,
     }
+    if !api_client.is_local() {
+        return Ok(None);
+    }
     let info: Info = api_client.get("/info").await?;
     let report: BoardReport = api_client.call(api::board()).await?;
-    let key = KeptJoinKey::load(&info.docker_root_dir)?;
-    let key = key.and_then(|key| key.key_of(report.cluster.as_deref()?));
-    Ok(key.map(|key| password::first(&key)))
-}
-
-/// The password for the console, which shows it until it is changed.
-pub async fn for_screen(api_client: &ApiClient) -> PagePassword {
-    let Ok(cluster) = cluster(api_client).await else {
-        return PagePassword::Unknown;
-    };
-    let labels = cluster.spec.labels.unwrap_or_default();
-    if settings::ADMIN_PASSWORD.is_set(&labels) {
-        return PagePassword::Changed;
-    }
-    match first(api_client).await {
-        Ok(Some(first)) => PagePassword::First(first),
-        Ok(None) | Err(_) => PagePassword::Unknown,
-    }
+    let key = report
+        .cluster
+        .map(|cluster| keys(&info.docker_root_dir, &cluster));
+    Ok(key.transpose()?.flatten().map(|key| password::first(&key)))
 }
 
 async fn renew(api_client: &ApiClient, setting: &Setting<String>) -> anyhow::Result<Hidden<String>> {
@@ -178,16 +164,20 @@ async fn renew(api_client: &ApiClient, setting: &Setting<String>) -> anyhow::Res
 }
 
 /// Sets a password chosen by the user for a role, or without a role for routes. No two of them may share a password.
-pub(crate) async fn choose(
+///
+/// # Errors
+/// If the password is too short or taken, or the cluster can't store it.
+pub async fn choose(
     api_client: &ApiClient,
     role: Option<AccessRole>,
     password: &Hidden<String>,
+    keys: JoinKeys,
 ) -> anyhow::Result<()> {
     let labels = cluster(api_client).await?.spec.labels.unwrap_or_default();
     let first = match settings::ADMIN_PASSWORD.is_set(&labels) {
         true => None,
         // Non-root users of the socket cannot read the join key, but may still set a password.
-        false => first(api_client).await.unwrap_or_default(),
+        false => first(api_client, keys).await.unwrap_or_default(),
     };
     let is_first_unknown = first.is_none() && !settings::ADMIN_PASSWORD.is_set(&labels);
     let credentials = Credentials::new(&labels, first);
@@ -230,7 +220,7 @@ async fn store(
 }
 
 /// The cluster. Without a quorum, it comes from this board's own copy, as the page's passwords do.
-async fn cluster(api_client: &ApiClient) -> anyhow::Result<Cluster> {
+pub(crate) async fn cluster(api_client: &ApiClient) -> anyhow::Result<Cluster> {
     let error = match api_client.get("/swarm").await {
         Err(error) if error.status() == 503 => error,
         found => return Ok(found?),

@@ -1,0 +1,43 @@
+//! The command alone, for a computer that is no board.
+
+use clap::{Parser, Subcommand};
+use cli::backup::{self, RESTORE_EXAMPLES, Restore};
+use cli::help;
+use cli::program::{self, done};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use bramble_cli as cli;
+
+const CHOOSING_A_CLUSTER: &str = "\
+The cluster is chosen as by the docker command: --context, else DOCKER_HOST, such as ssh://root@home-1.local,
+else DOCKER_CONTEXT, else the context of docker context use. A context may also be a file.
+Only the boards have the commands discovery and membership.";
+
+/// Use a Bramble cluster from this computer.
+#[derive(Parser)]
+#[command(name = "bramble", bin_name = "bramble", version = model::VERSION_LINE, after_help = help::footer(CHOOSING_A_CLUSTER))]
+struct Arguments {
+    /// Docker context of the cluster, or its file [default: DOCKER_CONTEXT].
+    // The docker command has this option before the subcommand. Clap passes the value on to the subcommand's option of the same name.
+    #[arg(long, value_name = "NAME", global = true, display_order = 901)]
+    context: Option<PathBuf>,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Bring an app, a volume or the whole cluster back from a backup.
+    #[command(after_help = RESTORE_EXAMPLES)]
+    Restore(Restore),
+    #[command(flatten)]
+    Ask(cli::Command),
+}
+
+fn main() -> ExitCode {
+    done(match program::start::<Arguments>().command {
+        Command::Restore(arguments) => backup::restore(&arguments),
+        Command::Ask(command) => cli::run(command, |_, _| Ok(None)),
+    })
+}

@@ -1,0 +1,101 @@
+//! The connections to one host. Those to another computer are reused, as each costs a TLS handshake, or a process on both sides.
+
+use crate::{Host, in_time, unavailable};
+use axum::body::Body;
+use http::{Request, Response};
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper_util::rt::TokioIo;
+use model::errdefs::Error;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A connection is reused for this long after its last response began. Boards close idle connections much later, so no request races with that.
+const MAX_IDLE: Duration = Duration::from_secs(5);
+/// The most idle connections. An SSH server allows ten sessions for each login.
+const MAX_KEPT: usize = 3;
+
+/// An idle connection, and the time of its last response.
+type Idle = (SendRequest<Body>, Instant);
+
+#[derive(Clone)]
+pub(crate) struct Connections {
+    idle: Arc<Mutex<Vec<Idle>>>,
+    pub host: Host,
+}
+
+impl Connections {
+    pub fn new(host: Host) -> Self {
+        Self {
+            idle: Arc::default(),
+            host,
+        }
+    }
+
+    pub fn is_local(&self) -> bool {
+        matches!(self.host, Host::Unix(_))
+    }
+
+    /// Sends a request, and returns once the response's head has arrived.
+    pub async fn exchange(&self, mut request: Request<Body>) -> Result<Response<Body>, Error> {
+        while let Some(mut sender) = self.take_idle() {
+            match sender.try_send_request(request).await {
+                Ok(response) => {
+                    self.keep(sender);
+                    return Ok(response.map(Body::new));
+                }
+                Err(mut error) => match error.take_message() {
+                    Some(unsent) => request = unsent,
+                    None => return Err(self.lost(error.into_error())),
+                },
+            }
+        }
+
+        let stream = in_time(&self.host, self.host.connect())
+            .await?
+            .map_err(unavailable)?;
+        let (mut sender, connection) = handshake(TokioIo::new(stream)).await.map_err(unavailable)?;
+        // The task ends once the sender and the response's body are gone.
+        tokio::spawn(connection.with_upgrades());
+        let response = sender
+            .send_request(request)
+            .await
+            .map_err(|error| self.lost(error))?;
+        self.keep(sender);
+        Ok(response.map(Body::new))
+    }
+
+    fn take_idle(&self) -> Option<SendRequest<Body>> {
+        let mut idle = self.idle.lock();
+        idle.retain(|(_, since)| since.elapsed() < MAX_IDLE);
+        idle.pop().map(|(sender, _)| sender)
+    }
+
+    /// Offers a connection to later requests, once its response has been read.
+    fn keep(&self, mut sender: SendRequest<Body>) {
+        if self.is_local() {
+            return;
+        }
+        let (idle, answered) = (Arc::downgrade(&self.idle), Instant::now());
+        tokio::spawn(async move {
+            if sender.ready().await.is_ok()
+                && let Some(idle) = idle.upgrade()
+            {
+                let mut idle = idle.lock();
+                if idle.len() < MAX_KEPT {
+                    idle.push((sender, answered));
+                }
+            }
+        });
+    }
+
+    fn lost(&self, error: hyper::Error) -> Error {
+        match self.is_local() {
+            true => unavailable(error),
+            false => unavailable(
+                anyhow::Error::new(error).context(format!("the connection to {} failed", self.host)),
+            ),
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! The command alone, on a computer that has no daemon, no docker command and no Compose.
+
+use anyhow::{Context as _, Result, ensure};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, script, words};
+use lab::{Board, CommandOutput, Lab, Running, SshServer, run};
+use std::fs;
+use std::path::PathBuf;
+
+/// The lab's machine may have Docker. `$0` is the laptop's home, `$1` the command.
+const BARE_LAPTOP: &str = r#"set -e
+for folder in /usr/lib/docker /usr/libexec/docker /usr/local/lib/docker /usr/local/libexec/docker; do
+    if [ -d $folder ]; then mount -t tmpfs none $folder; fi
+done
+mkdir -p "$0/tools" "$0/shop/site" "$0/Fotos 2026/empty"
+ln -s "$1" "$0/tools/bramble"
+for tool in sh rm; do ln -s "$(command -v $tool)" "$0/tools/"; done
+"#;
+const SHOP: &str = r#"
+services:
+  web:
+    image: busybox
+    command: [sh, -c, 'cat /site/greeting; echo "$$WORD"; touch /data/inbox; exec tail -f /data/inbox']
+    environment: {WORD: "${WORD}"}
+    stop_grace_period: 1s
+    volumes: ["./site/greeting:/site/greeting:ro", "data:/data"]
+volumes: {data: {}}
+"#;
+const PHOTOS: usize = 30;
+
+struct Laptop<'a> {
+    computer: &'a Board,
+    home: PathBuf,
+}
+
+impl Laptop<'_> {
+    /// A shell line in the home folder, with none of the lab's variables and programs.
+    fn command(&self, line: &str) -> Vec<String> {
+        let home = self.home.display();
+        let start = format!("env -i --chdir={home} HOME={home} PATH={home}/tools sh -c");
+        start.split(' ').chain([line]).map(str::to_owned).collect()
+    }
+
+    fn types(&self, line: &str) -> CommandOutput {
+        self.computer
+            .sh(&Vec::from_iter(self.command(line).iter().map(String::as_str)))
+    }
+
+    fn starts(&self, line: &str) -> Result<Running> {
+        self.computer
+            .spawn(&Vec::from_iter(self.command(line).iter().map(String::as_str)))
+    }
+}
+
+#[test]
+fn the_command_alone_deploys_uploads_and_follows_a_log() -> Result<()> {
+    let program = lab::cargo::command_alone()?.display().to_string();
+    let lab = &Lab::prepare_by_hand("laptop", 2)?;
+    let (board, computer) = (lab.board(1), lab.board(2));
+    board.start()?;
+    computer.power_on()?;
+    lab.wait_for("the cluster", TIMEOUT, || docker(board, "swarm init").map(Some))?;
+
+    // The user of the SSH server must be able to enter the folder.
+    let home = tempfile::tempdir_in("/var/tmp")?;
+    let laptop = &Laptop {
+        computer,
+        home: home.path().to_owned(),
+    };
+    computer
+        .sh(&[
+            "sh",
+            "-c",
+            BARE_LAPTOP,
+            &home.path().display().to_string(),
+            &program,
+        ])
+        .ok()?;
+    let context = format!(
+        "context create --output {}/home.dockercontext",
+        home.path().display()
+    );
+    bramble(board, &words(&context)).ok()?;
+
+    lab.part("no cluster is named", || {
+        contains(
+            &laptop.types("bramble app ls").fails()?,
+            "--context or DOCKER_HOST",
+        )
+    })?;
+    lab.part("a context's file", || {
+        deploys_and_follows_a_log(lab, board, laptop)
+    })?;
+    lab.part("Docker's contexts", || uses_the_current_context(laptop))?;
+    lab.part("ssh", || copies_files_by_ssh(lab, board, laptop))?;
+    lab.part("a revoked certificate", || {
+        let listed: serde_json::Value =
+            serde_json::from_str(&laptop.types("bramble context ls --json").ok()?)?;
+        let id = listed[0]["ID"].as_str().with_context(|| listed.to_string())?;
+        bramble(board, &["context", "revoke", id]).ok()?;
+        contains(&laptop.types("bramble app ls").fails()?, "certificate")
+    })
+}
+
+fn deploys_and_follows_a_log(lab: &Lab, board: &Board, laptop: &Laptop<'_>) -> Result<()> {
+    fs::write(laptop.home.join("shop/compose.yaml"), SHOP)?;
+    fs::write(laptop.home.join("shop/.env"), "WORD=from-the-env-file\r\n")?;
+    fs::write(laptop.home.join("shop/site/greeting"), "hello from the laptop\n")?;
+    laptop
+        .types("cd shop && bramble --context ../home.dockercontext app deploy --yes")
+        .ok()?;
+
+    let log = laptop.starts("exec bramble app logs shop --follow --context home.dockercontext")?;
+    let shows = |text: &str| lab.wait_for(text, TIMEOUT, || contains(&log.said(), text).map(Some));
+    shows("hello from the laptop")?;
+    shows("from-the-env-file")?;
+    let append = "echo a later line | bramble --context home.dockercontext app exec shop web sh -c 'cat >>/data/inbox'";
+    laptop.types(append).ok()?;
+    shows("a later line")?;
+
+    // The board's join key is not on the laptop.
+    contains(
+        &laptop
+            .types("bramble password --context home.dockercontext")
+            .fails()?,
+        "--new",
+    )?;
+    let password = laptop
+        .types("bramble password --new --context home.dockercontext")
+        .ok()?;
+    ensure!(!password.trim().is_empty());
+    contains(&bramble(board, &["password"]).fails()?, "was changed")
+}
+
+/// The real docker command writes the contexts.
+fn uses_the_current_context(laptop: &Laptop<'_>) -> Result<()> {
+    let config = laptop.home.join(".docker");
+    let docker = |line: &str| {
+        let line = format!(
+            "env -u DOCKER_HOST DOCKER_CONFIG={} docker context {line}",
+            config.display()
+        );
+        script(laptop.computer, &line)
+    };
+    docker(&format!(
+        "import home {}/home.dockercontext",
+        laptop.home.display()
+    ))?;
+    docker("create other --docker host=unix:///run/absent.sock")?;
+
+    docker("use other")?;
+    contains(&laptop.types("bramble app ls").fails()?, "/run/absent.sock")?;
+    contains(&laptop.types("DOCKER_CONTEXT=home bramble app ls").ok()?, "shop")?;
+    contains(
+        &laptop.types("bramble --context hom app ls").fails()?,
+        "neither a Docker context",
+    )?;
+    docker("use home")?;
+    contains(&laptop.types("bramble app ls").ok()?, "shop")
+}
+
+/// The SSH server listens on the laptop's loopback, and has the board's socket.
+fn copies_files_by_ssh(lab: &Lab, board: &Board, laptop: &Laptop<'_>) -> Result<()> {
+    let (folder, socket) = (
+        laptop.home.display().to_string(),
+        board.socket().display().to_string(),
+    );
+    let prepare = include_str!("../programs/moving/ssh.sh");
+    let key = laptop
+        .computer
+        .sh(&["sh", "-c", prepare, "sh", &folder, &socket])
+        .ok()?;
+    let server = SshServer::start(laptop.computer, &laptop.home)?;
+    let counting_ssh = format!(
+        "#!/bin/sh\necho \"$*\" >>{folder}/ssh.log\nPATH={} exec {folder}/bin/ssh \"$@\"\n",
+        std::env::var("PATH")?
+    );
+    fs::write(laptop.home.join("tools/ssh"), counting_ssh)?;
+    script(laptop.computer, &format!("chmod +x {folder}/tools/ssh"))?;
+    let by_ssh = |line: &str| format!("DOCKER_HOST={} exec bramble {line}", server.login());
+
+    contains(&laptop.types(&by_ssh("app ls")).fails()?, "ssh could not log in")?;
+    server.let_in(&key)?;
+    for number in 0..PHOTOS {
+        fs::write(
+            laptop.home.join(format!("Fotos 2026/größe {number}.jpg")),
+            vec![b'x'; number * 9000],
+        )?;
+    }
+    laptop
+        .types(&by_ssh("files upload 'Fotos 2026' shop_data:/"))
+        .ok()?;
+    laptop
+        .types(&by_ssh("files download 'shop_data:/Fotos 2026' back"))
+        .ok()?;
+    run(std::process::Command::new("diff")
+        .current_dir(&laptop.home)
+        .args(["-r", "Fotos 2026", "back/Fotos 2026"]))
+    .ok()?;
+    let calls = || fs::read_to_string(laptop.home.join("ssh.log"));
+    ensure!(
+        calls()?.lines().count() < PHOTOS,
+        "each request had an ssh of its own:\n{}",
+        calls()?
+    );
+
+    // A command that is killed leaves no login behind.
+    let log = laptop.starts(&by_ssh("app logs shop --follow"))?;
+    lab.wait_for("the log", TIMEOUT, || {
+        contains(&log.said(), "a later line").map(Some)
+    })?;
+    let all = calls()?;
+    let shared = all
+        .split_whitespace()
+        .rfind(|word| word.ends_with("/socket"))
+        .context("no shared login")?;
+    let exists = |path: &str| laptop.computer.sh(&["test", "-e", path]).success();
+    ensure!(exists(shared));
+    log.stop();
+    lab.wait_for("the logout", TIMEOUT, || {
+        Ok((!exists(shared.trim_end_matches("/socket"))).then_some(()))
+    })
+}
