@@ -16,6 +16,7 @@ use super::kinds::{Event, Kind, Outage};
 
 /// The daemon's log lines. `faults::a_board_is_cut_off` in tests/e2e pins their common beginning.
 const DOWN: &str = "node is down: ";
+const ELECTED: &str = "became the leader";
 const BY_WITNESS: &str = "witness";
 /// A witness's word may be logged and read this long after the board's silence has ended.
 const WITNESS_DELAY: Duration = Duration::from_secs(8);
@@ -37,6 +38,8 @@ struct State {
     boards: Vec<History>,
     /// How often a board counted as down by its heartbeats, and by a witness.
     counts: [usize; 2],
+    /// How often a manager became the leader.
+    elections: usize,
     mistakes: Vec<String>,
     is_over: bool,
 }
@@ -44,6 +47,7 @@ struct State {
 impl State {
     /// Judges a line that the board with index `leader` has logged.
     fn read(&mut self, leader: usize, line: &str, now: Duration) {
+        self.elections += usize::from(line.contains(ELECTED));
         let Some((_, reason)) = line.split_once(DOWN) else {
             return;
         };
@@ -148,7 +152,9 @@ impl Losses {
         ensure!(state.mistakes.is_empty(), "{}", state.mistakes.join("\n"));
         let [heartbeats, witness] = state.counts;
         Ok(format!(
-            "boards counted as down {witness} times by a witness and {heartbeats} times by their heartbeats; none of them was well"
+            "boards counted as down {witness} times by a witness and {heartbeats} times by their heartbeats; none of them was well\n\
+             a leader was elected {} times",
+            state.elections
         ))
     }
 }

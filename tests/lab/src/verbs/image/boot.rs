@@ -6,7 +6,10 @@ use machine::{Hardware, Machine, Registry, Site};
 
 use super::{
     Task,
-    checks::{DEED, JOIN_KEY, PAGE, card_of, checked, comes_up, create, fetched, keep, load_image, running},
+    checks::{
+        DEED, JOIN_KEY, PAGE, card_of, checked, comes_up, create, fetched, keep, load_image, reachable,
+        running,
+    },
     shell,
     story::StepReport,
 };
@@ -52,6 +55,19 @@ pub fn boot(task: &Task, story: &mut StepReport) -> Result<()> {
     ));
     story.step("a task that eats memory is ended", &log, || fill_memory(machine))?;
     story.step("the card keeps no join key", &log, || key_is_gone(machine))?;
+
+    let machine = site.machine(1);
+    let times = story.step("the service returns after a power cut", &log, || {
+        machine.cut_power()?;
+        machine.power_on()?;
+        reachable(machine)?;
+        fetched(machine, 8080)?;
+        machine.sh(include_str!("boot_times.sh")).ok()
+    })?;
+    for line in times.lines() {
+        println!("     {line}");
+    }
+
     keep(task, &site)?;
     let machine = site.machine(1);
     story.step("switched off by its power key", &log, || machine.shut_down(DEED))
