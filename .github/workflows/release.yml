@@ -95,8 +95,58 @@ jobs:
           path: target/release/bramble
           if-no-files-found: error
 
+  # The command alone, for laptops.
+  command:
+    needs: check
+    strategy:
+      matrix:
+        include:
+          # Static glibc could not look up .local names. Debian 11's library is old enough for most laptops.
+          - { target: x86_64-unknown-linux-gnu, runner: ubuntu-24.04, container: "rust:1.95.0-bullseye" }
+          - { target: aarch64-unknown-linux-gnu, runner: ubuntu-24.04-arm, container: "rust:1.95.0-bullseye" }
+          - { target: aarch64-apple-darwin, runner: macos-15 }
+          - { target: x86_64-apple-darwin, runner: macos-15-intel }
+          - { target: x86_64-pc-windows-msvc, runner: windows-2025 }
+    runs-on: ${{ matrix.runner }}
+    container: ${{ matrix.container }}
+    timeout-minutes: 45
+    permissions:
+      contents: read
+    defaults:
+      run:
+        shell: bash
+    env:
+      TARGET: ${{ matrix.target }}
+      RUSTUP_TOOLCHAIN: 1.95.0
+    steps:
+      # The program contains the ready apps' files, which must keep their line ends.
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
+      - run: cargo build --release --locked --package bramble-cli --target "$TARGET"
+      - run: |
+          program=target/$TARGET/release/bramble-cli
+          [[ $TARGET != *windows* ]] || program+=.exe
+          "$program" app deploy --help
+          mkdir -p "commands/$TARGET"
+          cp "$program" "commands/$TARGET/"
+      - uses: actions/upload-artifact@v6
+        with:
+          name: command-${{ matrix.target }}
+          path: commands
+          overwrite: true
+          if-no-files-found: error
+
+  manual:
+    needs: check
+    uses: ./.github/workflows/book.yml
+    permissions:
+      contents: read
+
   files:
-    needs: [check, daemon, amd64]
+    needs: [check, daemon, amd64, command, manual]
     runs-on: ubuntu-24.04
     container: rust:1.95.0-bookworm
     timeout-minutes: 60
@@ -117,6 +167,15 @@ jobs:
         with:
           name: amd64
           path: target/amd64
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: command-*
+          merge-multiple: true
+          path: target/commands
+      - uses: actions/download-artifact@v7
+        with:
+          name: manual
+          path: target/manual
       - if: needs.check.outputs.last-kernel != ''
         uses: actions/download-artifact@v7
         with:
@@ -130,8 +189,9 @@ jobs:
         run: |
           # The checkout belongs to the runner's user, not to the container's.
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          export BRAMBLE_MANUAL=$PWD/target/manual
           exec .github/scripts/build-release --daemon target/daemon/bramble --amd64 target/amd64/bramble \
-            --last-kernel "$LAST_KERNEL" --output target/files
+            --commands target/commands --last-kernel "$LAST_KERNEL" --output target/files
       # A release that fails image/test may contain a secret, so only a rehearsal's files are kept then.
       - id: upload
         if: success() || (failure() && github.ref_type == 'branch')

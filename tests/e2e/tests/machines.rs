@@ -64,6 +64,12 @@ fn a_pc_joins_by_its_package_and_gets_the_images_that_only_it_can_run() -> Resul
         lab.start_all()?;
         lab.ready()
     })?;
+    lab.part("the package's manual", || {
+        let page = || lab.get((pc.address(), 2378).into(), "/manual/guide/laptop.html");
+        lab.wait_for("the manual", TIMEOUT, || {
+            contains(&page()?.body, "Choose the cluster").map(Some)
+        })
+    })?;
     lab.add_image_for("both", &["386", "amd64"])?;
     lab.add_image_for("exotic", &["riscv64"])?;
     lab.part("images of one architecture", || one_architecture(&lab))?;

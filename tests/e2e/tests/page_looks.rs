@@ -1,6 +1,6 @@
 //! The web page on a good day: three boards of different sizes with eight apps, all of them saved. Gitea is real; the other apps are stand-ins.
 //!
-//! With `LAB_PICTURES=1`, this test also makes the README's picture.
+//! With `LAB_PICTURES=1`, this test also makes the pictures of the README and the manual.
 
 use crate::compose_apps::Project;
 use anyhow::{Context as _, Result, ensure};

@@ -14,6 +14,9 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 /// The name of a page, with an optional anchor.
 const PAGE_NAME: &str = r"[A-Za-z0-9_./-]*[A-Za-z0-9]\.md\b(#[a-z0-9_-]+)?";
 
+/// This script names the pages in its own copy of the manual, which `book.rs` checks.
+const WORKS_ON_A_COPY: &str = ":!image/manual";
+
 #[test]
 fn what_the_documentation_names_exists() -> Result<()> {
     if skip_without_git() {
@@ -43,7 +46,16 @@ fn pages_that_the_code_names_exist() -> Result<()> {
         return Ok(());
     }
     let root = repository();
-    let found = git(&["grep", "-I", "--only-matching", "-E", PAGE_NAME, "--", ":!*.md"])?;
+    let found = git(&[
+        "grep",
+        "-I",
+        "--only-matching",
+        "-E",
+        PAGE_NAME,
+        "--",
+        ":!*.md",
+        WORKS_ON_A_COPY,
+    ])?;
     let exists = |(file, link): (&str, &str)| {
         let file = root.join(file);
         let mut places = file.ancestors().take_while(|place| *place != root);
@@ -67,6 +79,22 @@ fn the_index_lists_every_page_of_the_manual() -> Result<()> {
         let link = page.trim_start_matches("daemon/docs/");
         ensure!(listed.iter().any(|one| one == link), "the index lacks {page}");
     }
+    Ok(())
+}
+
+#[test]
+fn the_guides_stay_short_enough_to_be_read() -> Result<()> {
+    const MAX_WORDS: usize = 25_000;
+    let mut words = read(&repository().join("daemon/docs/tutorial.md"))?
+        .split_whitespace()
+        .count();
+    for page in repository().join("daemon/docs/guide").read_dir()? {
+        words += read(&page?.path())?.split_whitespace().count();
+    }
+    ensure!(
+        words < MAX_WORDS,
+        "the guides have {words} words: remove what is needless, or move details to the reference"
+    );
     Ok(())
 }
 
