@@ -56,6 +56,8 @@ last_things() {
     mkdir -p /memory/upper /memory/work
     mount -t overlay -o lowerdir=/new/var,upperdir=/memory/upper,workdir=/memory/work var /new/var
     umount -l /memory
+    # systemd would mount /tmp only after udev has found the swap device, and containerd would wait for that.
+    mount -t tmpfs -o mode=1777,nosuid,nodev,size=50%,nr_inodes=1m tmp /new/tmp
     mount -o bind /new/data/bramble /new/var/lib/bramble
     mount -o bind /new/data/containerd /new/var/lib/containerd
     mount -o bind /new/data/bluetooth /new/var/lib/bluetooth
