@@ -6,9 +6,11 @@ import os
 import pathlib
 import shutil
 import subprocess
+import tarfile
 import tempfile
 import time
 import unittest
+import zipfile
 
 REPOSITORY = pathlib.Path(__file__).resolve().parent.parent.parent
 URL = "https://example.org/bramble/v1.2.0"
@@ -30,7 +32,12 @@ publish_card
 """
 # The real one needs the workspace, and image/test checks its files. This one writes the daemon's ELF machine.
 NOTICES = """#!/bin/sh
+[ "$1" != --command ] || shift 2
 od --address-radix n --format u1 --skip-bytes 18 --read-bytes 1 "$1" | tee "$2/NOTICES.txt" >"$2/sbom.cdx.json"
+"""
+# tests/lab/tests/book.rs checks the real one.
+MANUAL = """#!/bin/sh
+mkdir -p "$2" && echo book >"$2/index.html"
 """
 # The calls of .github/scripts. Any other one fails.
 GH = """#!/bin/sh
@@ -73,10 +80,10 @@ class Release(unittest.TestCase):
             shutil.copytree(REPOSITORY / name, self.clone / name)
         for name, machine in {"daemon": 183, "amd64": 62}.items():
             (self.place / name).write_bytes(b"\x7fELF" + bytes(14) + bytes([machine, 0]) + b"1.2.0 (node protocol 2)")
-        for name in ("release", "package", "catalog", "bramble.svg"):
+        for name in ("release", "package", "catalog", "command", "bramble.svg"):
             shutil.copy(REPOSITORY / "image" / name, self.clone / "image")
         for name, text in {"image/build": BUILD, "image/test": '#!/bin/sh\n[ -z "$BAD_IMAGE" ]\n', "image/lib/tools.sh": "need_tools() { :; }\n",
-                           "image/test-raspberrypi": "#!/bin/sh\necho FINGERPRINT\n", "image/notices": NOTICES,
+                           "image/test-raspberrypi": "#!/bin/sh\necho FINGERPRINT\n", "image/notices": NOTICES, "image/manual": MANUAL,
                            "LICENSE": "", "Cargo.toml": 'version = "1.2.0"\n', ".gitignore": "/target\n*.key\n"}.items():
             (self.clone / name).write_text(text)
             (self.clone / name).chmod(0o755)
@@ -133,6 +140,20 @@ class Release(unittest.TestCase):
         listed = json.loads(files["bramble.rpi-imager-manifest"])["os_list"][0]
         self.assertEqual([listed[field] for field in ("name", "url", "icon", "image_download_sha256")],
                          ["Bramble 1.2.0", f"{URL}/bramble-1.2.0.img.xz", f"{URL}/bramble.svg", sums["bramble-1.2.0.img.xz"]])
+
+    def test_each_command_is_packed_under_the_name_bramble(self):
+        """Artifacts of a workflow lose their modes."""
+        for program in ("aarch64-apple-darwin/bramble-cli", "x86_64-pc-windows-msvc/bramble-cli.exe"):
+            self.shell(f"install -D --mode 644 ../amd64 ../commands/{program}")
+        done = self.release("--commands", "../commands")
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+        folder = self.clone / "target/publish/v1.2.0"
+        with tarfile.open(folder / "bramble-command-macos-arm64.tar.gz") as archive:
+            self.assertEqual(archive.getmember("bramble").mode, 0o755)
+        with zipfile.ZipFile(folder / "bramble-command-windows-amd64.zip") as archive:
+            self.assertEqual(sorted(archive.namelist()), ["LICENSE.txt", "NOTICES.txt", "bramble.exe", "sbom.cdx.json"])
+        self.assertIn("bramble-command-windows-amd64.zip", (folder / "SHA256SUMS").read_text())
 
     def test_a_rebuild_has_a_version_of_its_own_and_is_offered_to_a_pi_5(self):
         """Boards only install a version that they don't have. Debian's kernel does not fit a Pi 5."""
