@@ -38,8 +38,9 @@ impl Socket {
     /// # Errors
     /// If the options name another computer.
     pub fn local_client(&self) -> anyhow::Result<ApiClient> {
+        let has_remote_api = self.api.is_some() && self.socket().is_none();
         ensure!(
-            self.context.is_none() && self.api.is_some() == self.socket().is_some(),
+            self.context.is_none() && !has_remote_api,
             "this command concerns the board on which it runs: log in there, and leave out --context and --api"
         );
         Ok(ApiClient::new(

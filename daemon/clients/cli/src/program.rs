@@ -1,10 +1,17 @@
-//! The beginning and the end of the two programs with these commands: the daemon's, and the command alone.
+//! Argument parsing and error reporting, shared by the daemon's program and `bramble-cli`.
 
 use crate::operation::exit_code;
 use crate::platform::{PIPE_CLOSED, prepare_terminal};
 use crate::{completion, help};
 use clap::Parser;
 use std::process::ExitCode;
+
+/// The part of `println!`'s panic message that names a closed pipe. Windows translates its errors, so only the number is stable there.
+const BROKEN_PIPE: &str = if cfg!(windows) {
+    "(os error 232)"
+} else {
+    "Broken pipe"
+};
 
 /// Returns the program's arguments. Exits after a mistake in them, the help, or a shell's request for completions. Call it before any
 /// thread starts.
@@ -25,12 +32,7 @@ fn end_quietly_on_closed_output() {
             .payload()
             .downcast_ref::<String>()
             .map_or("", String::as_str);
-        match text.starts_with("failed printing to stdout")
-            && text.contains(if cfg!(windows) {
-                "(os error 232)"
-            } else {
-                "Broken pipe"
-            }) {
+        match text.starts_with("failed printing to stdout") && text.contains(BROKEN_PIPE) {
             true => std::process::exit(PIPE_CLOSED.into()),
             false => usual(panic),
         }
