@@ -7,6 +7,7 @@ use std::{
     collections::HashSet,
     env, fs,
     io::{Write, stderr},
+    path::PathBuf,
     process::ExitCode,
     time::Duration,
 };
@@ -30,6 +31,17 @@ const SUPERVISOR: &str = "BRAMBLE_LAB_SUPERVISOR";
 const GRACE_SECONDS: f64 = 5.0;
 const TIDY_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// This program, also after a newer build has replaced its file.
+pub fn running_program() -> String {
+    format!("/proc/{}/exe", Pid::this())
+}
+
+/// The program's file while that exists: it gives the process its name, and an emulator can't open the link in `/proc`.
+fn own_program() -> PathBuf {
+    let file = env::current_exe().ok().filter(|file| file.exists());
+    file.unwrap_or_else(|| running_program().into())
+}
+
 /// Runs `work` in a copy of this process, which has the lab's programs on its PATH.
 pub fn supervise(work: impl FnOnce() -> Result<ExitCode>) -> Result<ExitCode> {
     if env::var(SUPERVISOR).is_ok_and(|pid| pid == Pid::parent().to_string()) {
@@ -39,7 +51,7 @@ pub fn supervise(work: impl FnOnce() -> Result<ExitCode>) -> Result<ExitCode> {
 
     // qemu-user lacks this call. Janitors still tidy up there, but nobody waits for them.
     let _ = prctl::set_child_subreaper(true);
-    let child = verdict::target_command(env::current_exe()?)
+    let child = verdict::target_command(own_program())
         .args(env::args_os().skip(1))
         .env(SUPERVISOR, Pid::this().to_string())
         .env("PATH", lab::programs::path())

@@ -23,6 +23,19 @@ fn state_of_every_release_and_backups_of_the_last_open() -> Result<()> {
     cargo_lab("upgrade --recorded --quick")
 }
 
+/// The piece `build` replaces the file of the program that runs the later pieces.
+#[test]
+fn a_lab_whose_file_was_replaced_still_runs() -> Result<()> {
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+    let script = r#"cp "$0" lab && exec 3<lab && rm lab && exec /proc/self/fd/3 test --list"#;
+    let mut shell = Command::new("sh");
+    shell.args(["-c", script, env!("CARGO_BIN_EXE_bramble-lab")]);
+
+    let pieces = run(shell.current_dir(folder.path())).ok()?;
+    ensure!(pieces.contains("verify"), "no pieces are listed: {pieces}");
+    Ok(())
+}
+
 #[test]
 fn the_demo_runs_and_its_boards_read_compose_files() -> Result<()> {
     cargo_lab("down --name t-demo")?;

@@ -33,6 +33,7 @@ use lab::{
 };
 
 use super::{setup::Setup, show, verify};
+use crate::supervisor::running_program;
 use aside::{Aside, ONCE};
 use choice::Choice;
 use compile::{Problems, SETTINGS, compile};
@@ -124,7 +125,7 @@ impl Test {
 
             // After the retries, link the usual containerd again for later tests.
             if matches!(piece.work, Work::Containerd2(_)) {
-                report.piece(piece, || show(building(this_lab()).arg("setup")));
+                report.piece(piece, || show(building(running_program()).arg("setup")));
             }
         }
 
@@ -193,7 +194,7 @@ fn run_piece(piece: &'static Piece, clusters: Option<&Suite>, report: &Report, r
         Work::Containerd2(filter) => {
             let suites = [units(Aside::Alone)?, stories()?];
             let version = [("LAB_CONTAINERD", "2".to_owned())];
-            show(building(this_lab()).arg("setup").envs(version.clone()))?;
+            show(building(running_program()).arg("setup").envs(version.clone()))?;
 
             let filter = format!("default() & ({filter})");
             suites
@@ -204,17 +205,11 @@ fn run_piece(piece: &'static Piece, clusters: Option<&Suite>, report: &Report, r
     });
 }
 
-/// This program. Not by cargo or by its path: a newer build may have replaced its file.
-fn this_lab() -> String {
-    format!("/proc/{}/exe", std::process::id())
-}
-
 fn run_commands(piece: &Piece, report: &Report) -> Result<()> {
     for line in piece.work.commands() {
+        let script = line.replace("cargo lab", &running_program());
         let mut command = building("sh");
-        command
-            .arg("-c")
-            .arg(format!("exec 2>&1; {}", line.replace("cargo lab", &this_lab())));
+        command.arg("-c").arg(format!("exec 2>&1; {script}"));
 
         if matches!(piece.work, Work::Vm(_)) {
             // The script calls cargo, which would rebuild the workspace with other settings. It sets the
