@@ -237,8 +237,8 @@ fn a_service_waits_for_its_lost_board(
         &info,
         &format!("WARNING: service db: it waits: volume rows is on {lost}"),
     )?;
-    for way_on in ["bramble restore", "bramble volume start-empty rows"] {
-        contains(&info, way_on)?;
+    for advice in ["bramble volume start-empty rows", "knows no backup of them"] {
+        contains(&info, advice)?;
     }
     browser.click(crate::page_remedies::GONE)?;
     browser.sees("no backup can stand in for rows")?;
