@@ -42,9 +42,10 @@ pub fn keep_limits() {
     }
 }
 
+/// Gives free memory back now.
 #[cfg(target_env = "gnu")]
 #[allow(unsafe_code, reason = "glibc's allocator has no safe interface")]
-fn trim() {
+pub fn trim() {
     // SAFETY: it takes a number, may be called at any time by any thread, and touches only pages that are free.
     unsafe { nix::libc::malloc_trim(0) };
 }
@@ -54,4 +55,4 @@ fn trim() {
 pub fn keep_limits() {}
 
 #[cfg(not(target_env = "gnu"))]
-fn trim() {}
+pub fn trim() {}

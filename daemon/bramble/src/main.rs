@@ -148,7 +148,11 @@ A card has more keys, for SSH, time zone and network: see bramble setup --help."
 }
 
 fn main() -> ExitCode {
-    match program::start::<Arguments>().command {
+    let command = program::start::<Arguments>().command;
+    // The parser's tree of all commands leaves a megabyte free, which each of the daemon's companions would keep.
+    free_memory::trim();
+
+    match command {
         Command::Daemon { card, config } => match run(&Sources { card, files: config }) {
             Ok(Next::StartAnew) => done(Err(start_anew())),
             ended => done(ended.map(drop)),

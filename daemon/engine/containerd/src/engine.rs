@@ -27,8 +27,15 @@ const STABLE: Duration = Duration::from_secs(60);
 const LOG: &str = "containerd.log";
 const MAX_LOG: u64 = 1 << 20;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// The growth of containerd's heap at which it collects garbage. Go's default of 100 takes 4 MB more with 20 containers.
-const GARBAGE_PERCENT: &str = "50";
+/// Variables that keep containerd and its shims small. Containers don't inherit them.
+const SMALL_HEAPS: [(&str, &str); 3] = [
+    // The growth of the heap, in percent, at which Go collects garbage. The default of 100 takes 5 MB more with 20 containers.
+    ("GOGC", "25"),
+    // Nothing reads Go's heap profile.
+    ("GODEBUG", "memprofilerate=0"),
+    // glibc would make an arena for each of Go's threads, which hardly use it.
+    ("MALLOC_ARENA_MAX", "1"),
+];
 
 /// The places of containerd on this board.
 #[derive(Clone, Debug, Default)]
@@ -119,7 +126,7 @@ pub(crate) async fn start(config: &Config, socket: &Path, crashes: &Crashes) -> 
         .arg("--config")
         .arg(&path)
         .envs(config.search_path.iter().map(|folders| ("PATH", folders)))
-        .env("GOGC", GARBAGE_PERCENT)
+        .envs(SMALL_HEAPS)
         // Shims write a file there for each health check. By default that is /tmp, which may be on the card.
         .env("XDG_RUNTIME_DIR", &config.own)
         // Only the daemon may talk to systemd for its unit.
@@ -261,6 +268,13 @@ disabled_plugins = [
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_images_containerd_has_the_same_small_heaps() {
+        let unit = include_str!("../../../../image/files/usr/lib/systemd/system/containerd.service");
+        let variables = SMALL_HEAPS.map(|(name, value)| format!("{name}={value}"));
+        assert!(unit.contains(&format!("\nEnvironment={}\n", variables.join(" "))));
+    }
 
     #[test]
     fn an_engine_that_ran_for_long_is_started_again_at_once() {
