@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{TIMEOUT, bramble, contains, docker, script, words};
+use lab::faults::one_way::{self, Way};
 use lab::{Board, CommandOutput, Lab, Running, SshServer, run};
 use std::fs;
 use std::path::PathBuf;
@@ -87,11 +88,17 @@ fn the_command_alone_deploys_uploads_and_follows_a_log() -> Result<()> {
             "--context or DOCKER_HOST",
         )
     })?;
+    lab.part("a command of the boards", || {
+        contains(&laptop.types("bramble membership ls").fails()?, "only on a board")
+    })?;
     lab.part("a context's file", || {
         deploys_and_follows_a_log(lab, board, laptop)
     })?;
     lab.part("Docker's contexts", || uses_the_current_context(laptop))?;
     lab.part("ssh", || copies_files_by_ssh(lab, board, laptop))?;
+    lab.part("a silent board", || {
+        gives_up_on_a_silent_board(lab, board, laptop)
+    })?;
     lab.part("a revoked certificate", || {
         let listed: serde_json::Value =
             serde_json::from_str(&laptop.types("bramble context ls --json").ok()?)?;
@@ -129,6 +136,19 @@ fn deploys_and_follows_a_log(lab: &Lab, board: &Board, laptop: &Laptop<'_>) -> R
         .ok()?;
     ensure!(!password.trim().is_empty());
     contains(&bramble(board, &["password"]).fails()?, "was changed")
+}
+
+/// A board whose packets are lost resets no connection.
+fn gives_up_on_a_silent_board(lab: &Lab, board: &Board, laptop: &Laptop<'_>) -> Result<()> {
+    let log = laptop.starts("bramble app logs shop --follow; echo \"ended with $?\"")?;
+    let shows = |text: &str| lab.wait_for(text, TIMEOUT, || contains(&log.said(), text).map(Some));
+    shows("a later line")?;
+
+    one_way::begin(board, Way::Sent)?;
+    let (refused, ended) = (laptop.types("bramble app ls"), shows("ended with 1"));
+    one_way::end(board)?;
+    contains(&refused.fails()?, "Check that board's power")?;
+    ended
 }
 
 /// The real docker command writes the contexts.

@@ -33,8 +33,10 @@ const PLUGIN_FOLDERS: [&str; 4] = [
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Most output that is read, in bytes. The loader is stopped after that.
 const MAX_OUTPUT: u64 = 2 << 20;
-const NOT_INSTALLED: &str = "Reading a compose file needs Docker Compose 2 on this machine or, for the command, boards of \
-     this release: install the package docker-compose of Debian 13, or Docker's docker-compose-plugin.";
+const NOT_INSTALLED: &str = "Reading a compose file needs Docker Compose 2 on the board: install the package \
+     docker-compose of Debian 13 there, or Docker's docker-compose-plugin.";
+const BOARD_TOO_OLD: &str = "This computer can't read the compose file, and the board's release does not read files for \
+     the command: update the cluster to 0.5.0 (bramble update), or run the command on a board.";
 const NOT_CONFINED: &str = "A compose file from a store or from Git could read your files, as this machine allows you no namespaces to confine \
      Docker Compose. Use the web page, or run the command as root on a board.";
 
@@ -166,7 +168,7 @@ impl Loader {
                 Err(error) if error.status() == 403 => {
                     return Err(Error::Forbidden(format!(
                         "This machine can't read the compose file with its own Docker Compose, and the board \
-                         refuses to: {error}. A board of an earlier release refuses every role."
+                         refuses to: {error}. A board before release 0.5.0 refuses every role."
                     )));
                 }
                 output => return output,
@@ -177,6 +179,8 @@ impl Loader {
         let is_installed = program.is_ok_and(|program| program.is_some());
         let reason = if self.needs_board && is_installed {
             NOT_CONFINED
+        } else if self.board.is_some() {
+            BOARD_TOO_OLD
         } else {
             NOT_INSTALLED
         };

@@ -137,7 +137,9 @@ pub(crate) async fn run(noun: Noun<Context>) -> anyhow::Result<()> {
                 grant.role,
                 grant.expires_at
             );
-            eprintln!("Copy the file to your computer and run: docker context import NAME FILE");
+            eprintln!(
+                "On your computer, use the file with \"bramble --context FILE\" or \"docker context import NAME FILE\"."
+            );
             Ok(())
         }
         Context::Ls(output) => list(api_client, output).await,

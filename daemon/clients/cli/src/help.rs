@@ -9,7 +9,7 @@ Examples:
   bramble app deploy                     run this folder's compose.yaml
   bramble app logs immich                read an app's logs
   bramble backup init /mnt/usb/backups   start nightly backups
-  bramble password                       show the password of the web page, http://CLUSTER.local:2378
+  bramble password --new                 make a new password for the web page, http://CLUSTER.local:2378
 
 Run bramble COMMAND --help for examples and details. Commands that list or show something take --json.";
 const EXIT_CODES: &str =
@@ -105,7 +105,8 @@ fn with_groups(command: Command, groups: &[Group]) -> Command {
     let mut template = "{about-with-newline}\n{usage-heading} {usage}\n\n".to_owned();
     for (title, names) in groups {
         template += &format!("{header}{title} commands:{header:#}\n");
-        for listed in names.iter().filter_map(|name| command.find_subcommand(name)) {
+        let found = names.iter().filter_map(|name| command.find_subcommand(name));
+        for listed in found.filter(|listed| !listed.is_hide_set()) {
             let about = listed.get_about().map(ToString::to_string).unwrap_or_default();
             template += &format!("  {literal}{:10}{literal:#}  {about}\n", listed.get_name());
         }

@@ -31,6 +31,12 @@ enum Command {
     /// Bring an app, a volume or the whole cluster back from a backup.
     #[command(after_help = RESTORE_EXAMPLES)]
     Restore(Restore),
+    /// Commands that only a board has. The manual's remedies name them.
+    #[command(hide = true, alias = "membership")]
+    Discovery {
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        ignored: Vec<String>,
+    },
     #[command(flatten)]
     Ask(cli::Command),
 }
@@ -38,6 +44,9 @@ enum Command {
 fn main() -> ExitCode {
     done(match program::start::<Arguments>().command {
         Command::Restore(arguments) => backup::restore(&arguments),
+        Command::Discovery { .. } => Err(anyhow::anyhow!(
+            "discovery and membership run only on a board: log in there, as in ssh root@home-1.local"
+        )),
         Command::Ask(command) => cli::run(command, |_, _| Ok(None)),
     })
 }

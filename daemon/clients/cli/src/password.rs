@@ -15,7 +15,7 @@ use workflows::credentials::Credentials;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  bramble password                              show the password of the web page
+  bramble password                              on a board: show the first password of the web page
   bramble password --new                        generate a new password
   echo 'my own password' | bramble password --stdin
   bramble password --role view --new            generate a password for read-only access

@@ -5,8 +5,11 @@ use crate::ssh::{Prompts, SshLogin};
 use anyhow::{Context as _, anyhow, bail};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use socket2::{SockRef, TcpKeepalive};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -16,6 +19,14 @@ pub(crate) const SOCKET: &str = "/run/docker.sock";
 /// Advice for a command that has found no cluster.
 pub(crate) const NAME_A_CLUSTER: &str =
     "name the cluster by --context or DOCKER_HOST, as in ssh://root@home-1.local";
+
+/// A board without power answers nothing, not even with a reset.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Ends a quiet stream, such as a log, 20 s after its board has gone.
+const KEEPALIVE: TcpKeepalive = TcpKeepalive::new()
+    .with_time(Duration::from_secs(5))
+    .with_interval(Duration::from_secs(5))
+    .with_retries(3);
 
 /// A connection over any transport.
 pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -51,7 +62,7 @@ impl Host {
             let files = tls.with_context(|| {
                 format!(
                     "{host}: TCP needs a client certificate (see bramble context create): use --context FILE, or put its \
-                     files in the folder DOCKER_CERT_PATH"
+                     files in the folder DOCKER_CERT_PATH. For SSH, begin the address with ssh://"
                 )
             })?;
             return Self::tls(&host, &files);
@@ -121,11 +132,7 @@ impl Host {
         match self {
             Self::Unix(socket) => {
                 let connected = connect_unix(socket).await;
-                let stream = connected.map_err(|error| {
-                    let advice = advice(socket, error.kind());
-                    anyhow::Error::new(error).context(format!("{}: {advice}", socket.display()))
-                })?;
-                Ok(Box::new(stream))
+                Ok(Box::new(connected.map_err(|error| socket_error(socket, &error))?))
             }
             Self::Ssh(login) => login.connect(),
             Self::Tls {
@@ -133,14 +140,16 @@ impl Host {
                 name,
                 config,
             } => {
-                let connecting = || format!("connecting to {address}");
-                let stream = TcpStream::connect(address).await.with_context(connecting)?;
-                let connector = TlsConnector::from(config.clone());
-                let stream = connector
-                    .connect(name.clone(), stream)
-                    .await
-                    .with_context(connecting)?;
-                Ok(Box::new(stream))
+                let connecting = async {
+                    let stream = TcpStream::connect(address).await?;
+                    SockRef::from(&stream).set_tcp_keepalive(&KEEPALIVE)?;
+                    TlsConnector::from(config.clone())
+                        .connect(name.clone(), stream)
+                        .await
+                };
+                let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
+                let connected = connected.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
+                Ok(Box::new(connected.map_err(|error| tls_error(address, &error))?))
             }
         }
     }
@@ -154,17 +163,32 @@ async fn connect_unix(socket: &Path) -> std::io::Result<tokio::net::UnixStream> 
 /// No daemon runs on Windows.
 #[cfg(windows)]
 async fn connect_unix(_: &Path) -> std::io::Result<TcpStream> {
-    Err(std::io::ErrorKind::NotFound.into())
+    Err(ErrorKind::NotFound.into())
 }
 
-fn advice(socket: &Path, error: std::io::ErrorKind) -> String {
-    match error {
-        std::io::ErrorKind::PermissionDenied => "run this command as root (sudo)".to_owned(),
+fn socket_error(socket: &Path, error: &std::io::Error) -> anyhow::Error {
+    let advice = match error.kind() {
+        ErrorKind::PermissionDenied => "run this command as root (sudo)",
         _ if socket == Path::new(SOCKET) && !is_board() => {
-            format!("no Bramble runs on this computer: {NAME_A_CLUSTER}")
+            return anyhow!("no Bramble runs on this computer: {NAME_A_CLUSTER}");
         }
-        _ => "is bramble running here?".to_owned(),
-    }
+        _ => "is bramble running here?",
+    };
+    anyhow!("{}: {advice}: {error}", socket.display())
+}
+
+fn tls_error(address: &str, error: &std::io::Error) -> anyhow::Error {
+    let advice = match error.kind() {
+        // A board that is no manager closes the connection during the handshake.
+        ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset => {
+            ". Only managers accept certificates: name a manager with --api tcp://BOARD, or use ssh://"
+        }
+        ErrorKind::TimedOut | ErrorKind::HostUnreachable => {
+            ". Check that board's power and network, or name another manager with --api tcp://BOARD"
+        }
+        _ => "",
+    };
+    anyhow!("connecting to {address}: {error}{advice}")
 }
 
 /// True on a machine with Bramble's image or package.
@@ -206,7 +230,6 @@ pub fn socket() -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::io::ErrorKind;
 
     #[test]
     fn a_host_is_a_socket_or_takes_a_certificate() {
@@ -220,18 +243,21 @@ mod tests {
         for (host, expected) in [
             ("tcp://10.0.0.1:2376", "needs a client certificate"),
             ("home-1.local", "needs a client certificate"),
+            ("root@home-1.local", "begin the address with ssh://"),
+            ("ssh://root@home-1.local/run/docker.sock", "has a path"),
             ("npipe:////./pipe/docker_engine", "--context"),
         ] {
-            assert!(open(host).err().unwrap().to_string().contains(expected), "{host}");
+            let error = format!("{:#}", open(host).err().unwrap());
+            assert!(error.contains(expected), "{host}: {error}");
         }
     }
 
     #[test]
     fn who_may_not_use_the_socket_is_not_asked_if_bramble_runs() {
-        let socket = Path::new("/run/x.sock");
-        assert!(advice(socket, ErrorKind::PermissionDenied).contains("sudo"));
+        let advice = |kind: ErrorKind| socket_error("/run/x.sock".as_ref(), &kind.into()).to_string();
+        assert!(advice(ErrorKind::PermissionDenied).contains("sudo"));
         for missing in [ErrorKind::NotFound, ErrorKind::ConnectionRefused] {
-            assert!(advice(socket, missing).contains("running"));
+            assert!(advice(missing).contains("running"));
         }
     }
 

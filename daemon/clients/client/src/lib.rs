@@ -138,6 +138,15 @@ impl ApiClient {
         })
     }
 
+    /// Refuses a board that is older than `release`. For features that need no route of their own, such as settings.
+    ///
+    /// # Errors
+    /// If the board is too old for `what`, or does not answer.
+    pub async fn require_release(&self, release: &str, what: &str) -> Result<(), Error> {
+        self.ask(Method::GET, "/_ping", None).await?;
+        release::lacks_feature(self.server(), release, what).map_or(Ok(()), |text| Err(Error::Invalid(text)))
+    }
+
     /// The server's name and release, once it has been checked.
     fn server(&self) -> Option<&str> {
         match &self.0 {
@@ -235,6 +244,10 @@ impl ApiClient {
         }
         let reason = head.headers.get(REASON_HEADER).map(AsRef::as_ref);
         let error = Error::from_answer(head.status.as_u16(), reason, &read(body).await?);
+        if let Some(kind) = release::unknown_kind(&asked, &error.to_string()) {
+            let request = format!("requests of the kind {kind}");
+            return Err(Error::Invalid(release::lacks_route(self.server(), &request)));
+        }
         if !error.is(Reason::UnknownRoute) {
             return Err(error);
         }

@@ -62,6 +62,20 @@ pub(crate) fn lacks_route(server: Option<&str>, asked: &str) -> String {
     }
 }
 
+/// The error's text for a server that is older than `needed`, and would accept `what` without any effect.
+pub(crate) fn lacks_feature(server: Option<&str>, needed: &str, what: &str) -> Option<String> {
+    let (_, release) = lead(server?, needed).filter(|(lead, _)| *lead < 0)?;
+    Some(format!(
+        "this board runs release {release}, which lacks {what}: update it to {needed} with bramble update"
+    ))
+}
+
+/// The kind of request that a server could not parse, by its error. The command sends Bramble's routes only kinds of its own release.
+pub(crate) fn unknown_kind<'a>(asked: &str, error: &'a str) -> Option<&'a str> {
+    let rest = error.strip_prefix("invalid JSON: unknown variant `")?;
+    rest.split('`').next().filter(|_| asked.contains(" /bramble/"))
+}
+
 /// An addition to an error that another release may have caused; empty if the server has this release.
 pub(crate) fn hint(server: Option<&str>) -> String {
     match server.and_then(|server| lead(server, OWN)) {
@@ -108,5 +122,29 @@ mod tests {
         assert!(lacks_route(Some("Bramble/99.0.0"), "GET /x").contains("use the command of 99.0.0"));
         assert!(hint(Some("Bramble/0.4.0")).contains("use the command of 0.4.0"));
         assert_eq!(hint(Some(&format!("Bramble/{OWN}"))), "");
+    }
+
+    #[test]
+    fn only_an_older_release_lacks_a_feature() {
+        let lacks = |server| lacks_feature(server, "0.5.0", "names");
+        assert!(
+            lacks(Some("Bramble/0.4.2"))
+                .unwrap()
+                .contains("update it to 0.5.0")
+        );
+        for server in [Some("Bramble/0.5.0"), Some("Bramble/0.6.0"), None] {
+            assert_eq!(lacks(server), None);
+        }
+    }
+
+    #[test]
+    fn an_unknown_kind_counts_only_on_brambles_routes() {
+        let error = "invalid JSON: unknown variant `Board`, expected one of `Move`, `Backup` at line 1";
+        assert_eq!(unknown_kind("POST /bramble/operations", error), Some("Board"));
+        assert_eq!(unknown_kind("POST /services/create", error), None);
+        assert_eq!(
+            unknown_kind("POST /bramble/operations", "invalid JSON: EOF"),
+            None
+        );
     }
 }

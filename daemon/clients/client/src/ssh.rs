@@ -43,8 +43,14 @@ pub struct SshLogin {
 impl SshLogin {
     /// Logs in, and blocks meanwhile.
     pub(crate) fn open(url: &str, prompts: Prompts) -> anyhow::Result<Self> {
+        let url = url.trim_end_matches('/');
+        ensure!(
+            !url.trim_start_matches("ssh://").contains('/'),
+            "the address has a path: write ssh://USER@HOST or ssh://USER@HOST:PORT"
+        );
+
         let mut login = Self {
-            url: url.trim_end_matches('/').to_owned(),
+            url: url.to_owned(),
             folder: None,
             watcher: None,
         };

@@ -88,6 +88,11 @@ impl Upgrade {
                 operations::prepare(&lab)
             })?;
         }
+        if self.from == RELEASED {
+            story.step("today's command names the release that it needs", &log, || {
+                commands::new_command_names_its_release(lab.board(1))
+            })?;
+        }
         let data = story.step("it makes twins of a volume, and backups", &log, || {
             Data::make(&lab)
         })?;

@@ -12,6 +12,7 @@ use anyhow::{Context as _, ensure};
 use apps::Version;
 use clap::Subcommand;
 use client::ApiClient;
+use management::RestoreNoticeKind;
 
 /// The subcommands.
 #[derive(Subcommand)]
@@ -222,15 +223,16 @@ async fn remove(
     deletes_volumes: bool,
     is_confirmed: bool,
 ) -> anyhow::Result<()> {
-    let mut deleted = Vec::new();
+    let (mut deleted, mut has_undo) = (Vec::new(), false);
     if deletes_volumes {
         let volumes = Box::pin(apps::volumes_of(api, name)).await?;
         report::print(volumes.consequences().into_iter().map(|one| one.text).collect());
         deleted = volumes.own;
 
         let outlook = workflows::undo::outlook(api, model::IntendedAction::Removal, &deleted).await?;
+        has_undo = outlook.iter().any(|one| one.kind == RestoreNoticeKind::SetAside);
         report::print(outlook.into_iter().map(|one| one.text).collect());
-        if forget && !deleted.is_empty() {
+        if forget && has_undo {
             println!("An undo brings back no version and no secret, which the data may need.");
         }
     }
@@ -258,7 +260,7 @@ async fn remove(
             volumes.join(" ")
         );
     }
-    if !deleted.is_empty() {
+    if has_undo {
         println!("\"bramble undo\" lists the files that are set aside.");
     }
     if !apps::versions(api, name).await?.is_empty() {

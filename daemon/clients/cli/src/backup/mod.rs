@@ -153,7 +153,7 @@ enum Command {
     /// Create a repository for the cluster's backups, or use an existing one.
     #[command(after_help = INIT)]
     Init {
-        /// Folder on this board, or another location (see the examples).
+        /// Folder on the board that answers, or another location (see the examples).
         place: String,
         /// Do not schedule nightly backups.
         #[arg(long, conflicts_with = "second")]

@@ -143,7 +143,7 @@ async fn plan(
     );
     match api_client.call(call).await {
         Err(error) if client::is_missing(&error) => {
-            bail!("the leader runs an older release: update the boards first (bramble update)")
+            bail!("the leader runs an older release: update the boards to 0.5.0 first (bramble update)")
         }
         plan => Ok(plan?),
     }

@@ -44,7 +44,7 @@ pub(super) async fn run(api_client: &ApiClient, asked: MoveSystem) -> anyhow::Re
     );
     ensure!(
         node.protocol() >= Protocol::V5,
-        "{board} runs an older release: update it first (bramble update)"
+        "{board} runs an older release: update it to 0.5.0 first (bramble update)"
     );
 
     let device = asked.device.trim_start_matches("/dev/");

@@ -4,7 +4,9 @@ use crate::terminal::table;
 use crate::{Output, print_json};
 use client::ApiClient;
 use model::route::AddressList;
-use model::settings::{ALL, Audience, Labelled as _, Row, TRUSTED_PROXIES};
+use model::settings::{
+    ALL, Audience, BACKUP_TRACING, FIRST_STEPS, Labelled as _, NAME, Row, TRUSTED_PROXIES,
+};
 use model::{Cluster, ClusterSpec};
 use serde_json::json;
 use std::io::{IsTerminal as _, stderr, stdin};
@@ -14,6 +16,13 @@ Examples:
   bramble swarm settings                            list the settings
   bramble swarm settings volume_driver=replicated   change a setting
   bramble swarm settings volume_driver=             return to its default";
+
+/// Settings that a neighbouring release would store and ignore, each with the first release that knows it.
+const SINCE: [(&str, &str); 3] = [
+    (NAME.label, "0.5.0"),
+    (BACKUP_TRACING.label, "0.5.0"),
+    (FIRST_STEPS.label, "0.5.0"),
+];
 
 /// Passwords have a command of their own, which hashes them. So have the floating address and the UPS, which are probed first.
 fn rows() -> impl Iterator<Item = &'static Row> {
@@ -91,6 +100,14 @@ pub(crate) async fn set(
     api_client: &ApiClient,
     changes: &[(&str, impl AsRef<str> + Sync)],
 ) -> anyhow::Result<()> {
+    for (label, release) in SINCE {
+        if changes.iter().any(|(changed, _)| *changed == label) {
+            api_client
+                .require_release(release, &format!("the setting {label}"))
+                .await?;
+        }
+    }
+
     let apply = |spec: &mut ClusterSpec| {
         for (label, value) in changes {
             match value.as_ref() {

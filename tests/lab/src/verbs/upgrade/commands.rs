@@ -2,10 +2,11 @@
 
 use std::{fs, path::Path};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use lab::{
     Board, Lab,
     ask::{TIMEOUT, bramble, contains, docker, words},
+    cargo::daemon_binary,
 };
 
 /// The program writes its version's number once, so the file tells which backup the volume comes from.
@@ -52,6 +53,25 @@ pub fn new_command_works(board: &Board) -> Result<()> {
         &bramble(board, &words("backup release --all")).ok()?,
         "No backups are kept",
     )
+}
+
+/// Has today's command ask a cluster of the last release for what that release lacks.
+pub fn new_command_names_its_release(board: &Board) -> Result<()> {
+    let program = daemon_binary().display().to_string();
+    for line in [
+        "swarm rename cellar",
+        "swarm settings backup_tracing=false",
+        "board rename board-2 cellar",
+        "board restart board-2 --yes",
+        "board move-system board-2 sda --dry-run",
+        "board retire board-2 --yes",
+        "undo",
+        "share ls",
+    ] {
+        let refused = board.sh(&[&[&*program], &words(line)[..]].concat()).fails()?;
+        contains(&refused, "to 0.5.0").context(line)?;
+    }
+    Ok(())
 }
 
 fn in_app(lab: &Lab, lines: &str) -> Result<String> {
