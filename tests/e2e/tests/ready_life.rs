@@ -67,26 +67,50 @@ const NO_DATA: &str = "no data";
 
 #[test]
 #[ignore = "takes minutes: cargo lab test ready_life::"]
-fn the_first_half_of_the_catalog_lives_on_2_gb() -> Result<()> {
+fn the_first_quarter_of_the_catalog_lives_on_2_gb() -> Result<()> {
     live("ready-life-2a", 1846, 0)
 }
 
 #[test]
 #[ignore = "takes minutes: cargo lab test ready_life::"]
-fn the_second_half_of_the_catalog_lives_on_2_gb() -> Result<()> {
+fn the_second_quarter_of_the_catalog_lives_on_2_gb() -> Result<()> {
     live("ready-life-2b", 1846, 1)
 }
 
 #[test]
 #[ignore = "takes minutes: cargo lab test ready_life::"]
-fn the_first_half_of_the_catalog_lives_on_4_gb() -> Result<()> {
+fn the_third_quarter_of_the_catalog_lives_on_2_gb() -> Result<()> {
+    live("ready-life-2c", 1846, 2)
+}
+
+#[test]
+#[ignore = "takes minutes: cargo lab test ready_life::"]
+fn the_fourth_quarter_of_the_catalog_lives_on_2_gb() -> Result<()> {
+    live("ready-life-2d", 1846, 3)
+}
+
+#[test]
+#[ignore = "takes minutes: cargo lab test ready_life::"]
+fn the_first_quarter_of_the_catalog_lives_on_4_gb() -> Result<()> {
     live("ready-life-4a", 3793, 0)
 }
 
 #[test]
 #[ignore = "takes minutes: cargo lab test ready_life::"]
-fn the_second_half_of_the_catalog_lives_on_4_gb() -> Result<()> {
+fn the_second_quarter_of_the_catalog_lives_on_4_gb() -> Result<()> {
     live("ready-life-4b", 3793, 1)
+}
+
+#[test]
+#[ignore = "takes minutes: cargo lab test ready_life::"]
+fn the_third_quarter_of_the_catalog_lives_on_4_gb() -> Result<()> {
+    live("ready-life-4c", 3793, 2)
+}
+
+#[test]
+#[ignore = "takes minutes: cargo lab test ready_life::"]
+fn the_fourth_quarter_of_the_catalog_lives_on_4_gb() -> Result<()> {
+    live("ready-life-4d", 3793, 3)
 }
 
 /// As Paperless-ngx, the app has an empty volume in a service that waits for another.
@@ -122,7 +146,8 @@ fn an_empty_volume_cancels_no_deployment() -> Result<()> {
     contains(&docker(board, "service ls")?, "nginx:1.11")
 }
 
-fn live(name: &str, mebibytes: u64, half: usize) -> Result<()> {
+/// An app takes over a minute, and twice that beside other stories. A quarter of the apps stays well within a story's time limit.
+fn live(name: &str, mebibytes: u64, quarter: usize) -> Result<()> {
     let lab = &boards_with(name, &[mebibytes; 2])?;
     let (board, folder) = (lab.board(1), tempfile::tempdir()?);
     let path = folder.path().to_string_lossy();
@@ -145,7 +170,7 @@ fn live(name: &str, mebibytes: u64, half: usize) -> Result<()> {
 
     let mut failures = Vec::new();
     println!("| app | {} |", STAGES.map(|(stage, _)| stage).join(" | "));
-    for name in apps()?.iter().skip(half).step_by(2) {
+    for name in apps()?.iter().skip(quarter).step_by(4) {
         let app = App::new(lab, folder.path(), name)?;
         let mut cells = Vec::new();
         for (stage, run) in STAGES {
