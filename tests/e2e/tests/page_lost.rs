@@ -5,6 +5,7 @@ use bramble_e2e::browser::Browser;
 use bramble_e2e::page;
 use lab::Lab;
 use lab::faults::hang;
+use serde_json::json;
 
 /// True if any state or gauge has the colour of a healthy one.
 const IS_GREEN: &str = "(() => { const well = (one) => getComputedStyle(one).getPropertyValue('--well'); \
@@ -40,4 +41,16 @@ fn is_stale(browser: &mut Browser) -> Result<()> {
     );
     ensure!(browser.value(IS_GREEN)? == false, "the page is still green");
     Ok(())
+}
+
+pub fn a_page_recovers_from_a_lost_script(lab: &Lab) -> Result<()> {
+    let mut browser = Browser::open(lab)?;
+    browser.call("Network.enable", &json!({}))?;
+    browser.call("Network.setBlockedURLs", &json!({ "urls": ["*/forms.js"] }))?;
+    browser.go(&format!("http://{}:2378/", lab.board(1).address()))?;
+    browser.until("performance.getEntriesByName(`${location.origin}/forms.js`).length > 0")?;
+    ensure!(browser.value("document.querySelector('#entrance').hidden")? == true);
+
+    browser.call("Network.setBlockedURLs", &json!({ "urls": [] }))?;
+    browser.until("document.querySelector('#entrance')?.hidden === false")
 }

@@ -73,6 +73,9 @@ fn one_board_serves_the_web_page() -> Result<()> {
     let lab = &Lab::up("page-one", 1)?;
     // First: it measures the memory of a daemon that has done nothing else.
     lab.part("its size", || page_size::the_page_is_small(lab))?;
+    lab.part("a lost script", || {
+        page_lost::a_page_recovers_from_a_lost_script(lab)
+    })?;
     lab.part("a lost board", || {
         page_lost::a_page_without_its_board_is_not_green(lab)
     })?;

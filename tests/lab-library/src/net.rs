@@ -88,10 +88,12 @@ pub(crate) fn make_board(lab: &Name, number: usize, routed: bool) -> Result<()> 
 /// Connects a board's `link` with a `port` of the switch, which is part of the bridge unless the lab is routed.
 pub(crate) fn add_cable(switch: &str, port: &str, board: &str, link: &str, routed: bool) -> Result<()> {
     let bridge = if routed { "" } else { "master br0 " };
-    ip(
-        switch,
-        &format!("link add {port} type veth peer name {link} netns {board}\nlink set {port} {bridge}up\n"),
-    )
+    let mut lines = format!("link add {port} type veth peer name {link} netns {board}\n");
+    // A port's link-local address would appear seconds after its board's start. Chromium, on the switch, aborts all requests then.
+    if !routed && std::path::Path::new("/proc/net/if_inet6").exists() {
+        lines += &format!("link set {port} addrgenmode none\n");
+    }
+    ip(switch, &format!("{lines}link set {port} {bridge}up\n"))
 }
 
 /// Makes the switch the router of a /24 on one of its links.

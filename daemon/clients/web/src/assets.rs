@@ -34,7 +34,7 @@ const STYLES: &str = concat!(
 );
 
 /// The paths of the page's files, their types and their texts. The page loads the last script when a shell is opened.
-pub(crate) const FILES: [(&str, &str, &str); 27] = [
+pub(crate) const FILES: [(&str, &str, &str); 28] = [
     ("/page.css", "text/css; charset=utf-8", STYLES),
     ("/icon.svg", SVG, include_str!("assets/icon.svg")),
     ("/board.svg", SVG, include_str!("assets/board.svg")),
@@ -42,6 +42,7 @@ pub(crate) const FILES: [(&str, &str, &str); 27] = [
     ("/vine.svg", SVG, include_str!("assets/vine.svg")),
     ("/glide.js", SCRIPT, include_str!("assets/glide.js")),
     ("/notes.js", SCRIPT, include_str!("assets/notes.js")),
+    ("/start.js", SCRIPT, include_str!("assets/start.js")),
     ("/page.js", SCRIPT, include_str!("assets/page.js")),
     ("/editor.js", SCRIPT, include_str!("assets/editor.js")),
     ("/edits.js", SCRIPT, include_str!("assets/edits.js")),

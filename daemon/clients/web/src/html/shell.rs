@@ -13,7 +13,7 @@ pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Marku
                 title { (name) " · Bramble" }
                 link rel="icon" href="/icon.svg" type="image/svg+xml";
                 link rel="stylesheet" href="/page.css";
-                script type="module" src="/page.js" {}
+                script type="module" src="/start.js" {}
             }
             body {
                 // Screen readers only announce changes in a live region that already exists.
