@@ -1,7 +1,7 @@
 //! `bramble app import`: projects move in from Docker's own engine, and from `docker compose up` on the boards.
 
 use anyhow::{Result, ensure};
-use lab::ask::{TIMEOUT, contains, docker, script, until, words, words_with};
+use lab::ask::{TIMEOUT, bramble, contains, docker, script, until, words, words_with};
 use lab::{Board, CommandOutput, Lab, Postgres, SshServer};
 use std::fs;
 use tempfile::TempDir;
@@ -426,10 +426,10 @@ fn an_env_file_may_have_an_absolute_path(site: &Site) -> Result<()> {
     let imported = site.import(&old.docker_host(), "absolute --board board-1 --yes");
     contains(&imported.stderr, "a.env. To keep the file")?;
     imported.ok()?;
-    same(
-        "green",
-        &exec(board, &task(board, "absolute_web")?, "echo $COLOUR")?,
-    )
+
+    // Without data, the service may run on any board.
+    let colour = bramble(board, &words("app exec -i=false absolute web printenv COLOUR"));
+    same("green", &colour.ok()?)
 }
 
 /// tmpfs stands in for a server's file system.
