@@ -340,6 +340,7 @@ impl Browser {
         self.press(selector)
     }
 
+    /// The page may move between the aim and the click. Such a click is cancelled and repeated, or it could follow another link.
     fn press(&mut self, selector: &str) -> Result<()> {
         let selector = json!(selector);
         let aim = format!(
@@ -347,8 +348,10 @@ impl Browser {
              one.scrollIntoView({{ block: 'center' }}); const box = one.getBoundingClientRect(); \
              const place = [box.x + box.width / 2, box.y + box.height / 2]; \
              if (!one.contains(document.elementFromPoint(...place))) return null; \
-             window.hit = new Promise((done) => {{ const note = ({{ target }}) => done(target.closest({selector}) !== null); \
-             document.addEventListener('click', note, {{ capture: true, once: true }}); setTimeout(done, 10000, false); }}); \
+             window.hit = new Promise((done) => {{ const note = (click) => {{ const isHit = click.target.closest({selector}) !== null; \
+             if (!isHit) {{ click.preventDefault(); click.stopImmediatePropagation(); }} done(isHit); }}; \
+             addEventListener('click', note, {{ capture: true, once: true }}); \
+             setTimeout(() => {{ removeEventListener('click', note, true); done(false); }}, 10000); }}); \
              return place; }})()"
         );
         let clicked = wait_for(&format!("a click at {selector}"), self.timeout, || {
