@@ -62,6 +62,7 @@ fn ready_apps_run_their_real_programs() -> Result<()> {
     // The lab's registry stands only for Docker Hub.
     let samba = fs::read_to_string(lab::repository().join("daemon/apps/apps/ready/samba.yaml"))?;
     fs::write(folder.join("samba.yaml"), samba.replace("ghcr.io/", ""))?;
+    let repository = Repository::init(lab, board)?;
     lab.part("the weekly script", || install_and_remove_each(board))?;
     let start = |name: &str, option: &str| {
         let verb = if name == "samba" {
@@ -95,13 +96,19 @@ fn ready_apps_run_their_real_programs() -> Result<()> {
     changed_passwords(lab)?;
     // MariaDB's hook runs with a password that is no longer the installation's.
     lab.part("backup hooks", || {
-        let repository = Repository::init(lab, board)?;
-        bramble(board, &["backup"]).ok()?;
-        for (file, copies) in [("dump.sql", 3), ("mosquitto.db", 1), ("note", 1)] {
+        let count = |file: &str| {
             let found = repository.restic(&["find", file])?;
+            anyhow::Ok(found.lines().filter(|line| line.ends_with(file)).count())
+        };
+        let expected = [("dump.sql", 3), ("mosquitto.db", 1), ("note", 1)];
+        let before: Result<Vec<_>> = expected.iter().map(|(file, _)| count(file)).collect();
+
+        bramble(board, &["backup"]).ok()?;
+        for ((file, copies), before) in expected.into_iter().zip(before?) {
+            let after = count(file)?;
             ensure!(
-                found.lines().filter(|line| line.ends_with(file)).count() == copies,
-                "{file}: {found}"
+                after == before + copies,
+                "{file}: {before} copies, and then {after}"
             );
         }
         Ok(())
