@@ -428,8 +428,8 @@ fn an_env_file_may_have_an_absolute_path(site: &Site) -> Result<()> {
     imported.ok()?;
 
     // Without data, the service may run on any board.
-    let colour = bramble(board, &words("app exec -i=false absolute web printenv COLOUR"));
-    same("green", &colour.ok()?)
+    let variables = bramble(board, &words("app exec absolute web env")).ok()?;
+    contains(&variables, "COLOUR=green")
 }
 
 /// tmpfs stands in for a server's file system.
@@ -451,7 +451,7 @@ fn a_stack_without_a_file_keeps_its_secrets(site: &Site) -> Result<()> {
         .ok()?;
     contains(&said, "Not copied, so keep them: stack_nas")?;
 
-    let variables = lab::ask::bramble(board, &words("app exec stack web env")).ok()?;
+    let variables = bramble(board, &words("app exec stack web env")).ok()?;
     contains(&variables, "DB_PASSWORD=correct-horse")?;
     let spec = docker(board, "service inspect stack_web")?;
     ensure!(spec.contains("size=9m") && !spec.contains("horse"), "{spec}");
