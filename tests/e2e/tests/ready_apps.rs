@@ -129,12 +129,15 @@ fn install_and_remove_each(board: &Board) -> Result<()> {
     let run = run.to_string_lossy();
     let mut command = vec!["env", program.as_str(), limit.as_str(), &*run];
     command.extend(APPS.map(|(name, _)| name));
-    let output = board.sh(&command).ok()?;
-    ensure!(
-        APPS.iter()
-            .all(|(name, _)| output.contains(&format!("--- {name}: healthy"))),
-        "{output}"
-    );
+    let output = board.sh(&command);
+
+    // Samba passes all stages but the last: the lab has no ghcr.io to ask for a newer image.
+    contains(&output.stderr, "checking samba_samba for a newer image failed")?;
+    let has_no_other_failure = output.stderr.trim_end().ends_with("not healthy: samba");
+    ensure!(has_no_other_failure, "{}{}", output.stdout, output.stderr);
+    for (name, _) in APPS.iter().filter(|(name, _)| *name != "samba") {
+        contains(&output.stdout, &format!("--- {name}: healthy"))?;
+    }
     Ok(())
 }
 
