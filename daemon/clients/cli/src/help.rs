@@ -9,7 +9,7 @@ Examples:
   bramble app deploy                     run this folder's compose.yaml
   bramble app logs immich                read an app's logs
   bramble backup init /mnt/usb/backups   start nightly backups
-  bramble password --new                 make a new password for the web page, http://CLUSTER.local:2378
+  bramble password                       on a board: show the first password of http://CLUSTER.local:2378
 
 Run bramble COMMAND --help for examples and details. Commands that list or show something take --json.";
 const EXIT_CODES: &str =

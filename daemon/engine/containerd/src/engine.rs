@@ -29,7 +29,7 @@ const MAX_LOG: u64 = 1 << 20;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Variables that keep containerd and its shims small. Containers don't inherit them.
 const SMALL_HEAPS: [(&str, &str); 3] = [
-    // The growth of the heap, in percent, at which Go collects garbage. The default of 100 takes 5 MB more with 20 containers.
+    // The growth of the heap, in percent, at which Go collects garbage. The default of 100 takes several MB more.
     ("GOGC", "25"),
     // Nothing reads Go's heap profile.
     ("GODEBUG", "memprofilerate=0"),
