@@ -22,6 +22,9 @@ const UNNEEDED: [&str; 5] = [
     "usr/share/man",
 ];
 
+/// The stop signal of PostgreSQL's official image. After SIGTERM, the server waits for all its clients.
+const FAST_SHUTDOWN: &str = "SIGINT";
+
 struct Recipe {
     repository: &'static str,
     tag: &'static str,
@@ -34,6 +37,7 @@ struct Recipe {
     user: &'static str,
     env: &'static [&'static str],
     command: &'static [&'static str],
+    stop_signal: &'static str,
     /// Folders that become volumes, to which every user may write.
     folders: &'static [&'static str],
     /// Links, and their targets.
@@ -50,6 +54,7 @@ const PLAIN: Recipe = Recipe {
     user: "",
     env: &[],
     command: &[],
+    stop_signal: "SIGTERM",
     folders: &[],
     links: &[],
 };
@@ -61,6 +66,7 @@ const RECIPES: [Recipe; 9] = [
         debian: &["postgresql-17", "postgresql-client-17", "tzdata"],
         script: include_str!("../programs/ready/postgres.sh"),
         env: &["PGDATA=/var/lib/postgresql/data", "TZ=UTC"],
+        stop_signal: FAST_SHUTDOWN,
         ..PLAIN
     },
     Recipe {
@@ -147,6 +153,7 @@ const NEXT_POSTGRES: Recipe = Recipe {
     conda_package: Some("postgresql=18"),
     script: include_str!("../programs/ready/postgres.sh"),
     env: &["PGDATA=/var/lib/postgresql/18/docker", "TZ=UTC"],
+    stop_signal: FAST_SHUTDOWN,
     ..PLAIN
 };
 
@@ -190,7 +197,13 @@ impl ReadyImage {
         let prefix = package.as_deref().unwrap_or(Path::new("/usr/lib/postgresql/17"));
         let path = format!("PATH={}/bin:/usr/sbin:/usr/bin:/bin", prefix.display());
         let env = [&[path.as_str()], recipe.env].concat();
-        let defaults = json!({ "Entrypoint": [format!("/{ENTRYPOINT}")], "Cmd": recipe.command, "User": recipe.user, "Env": env });
+        let defaults = json!({
+            "Entrypoint": [format!("/{ENTRYPOINT}")],
+            "Cmd": recipe.command,
+            "User": recipe.user,
+            "Env": env,
+            "StopSignal": recipe.stop_signal,
+        });
         let image = images::with_layer(recipe.repository, recipe.tag, &defaults, |root| {
             fill(root, recipe, &files, program.as_deref())?;
             package
