@@ -7,11 +7,8 @@ use lab::{Board, CommandOutput, Lab, Running, SshServer, run};
 use std::fs;
 use std::path::PathBuf;
 
-/// The lab's machine may have Docker. `$0` is the laptop's home, `$1` the command.
+/// `$0` is the laptop's home, `$1` the command.
 const BARE_LAPTOP: &str = r#"set -e
-for folder in /usr/lib/docker /usr/libexec/docker /usr/local/lib/docker /usr/local/libexec/docker; do
-    if [ -d $folder ]; then mount -t tmpfs none $folder; fi
-done
 mkdir -p "$0/tools" "$0/shop/site" "$0/Fotos 2026/empty"
 ln -s "$1" "$0/tools/bramble"
 for tool in sh rm; do ln -s "$(command -v $tool)" "$0/tools/"; done
@@ -67,6 +64,7 @@ fn the_command_alone_deploys_uploads_and_follows_a_log() -> Result<()> {
         computer,
         home: home.path().to_owned(),
     };
+    script(computer, lab::packages::HIDE_DOCKER_PLUGINS)?;
     computer
         .sh(&[
             "sh",
@@ -99,6 +97,7 @@ fn the_command_alone_deploys_uploads_and_follows_a_log() -> Result<()> {
     lab.part("a silent board", || {
         gives_up_on_a_silent_board(lab, board, laptop)
     })?;
+    lab.part("a worker", || is_sent_to_a_manager(lab, board, laptop))?;
     lab.part("a revoked certificate", || {
         let listed: serde_json::Value =
             serde_json::from_str(&laptop.types("bramble context ls --json").ok()?)?;
@@ -149,6 +148,18 @@ fn gives_up_on_a_silent_board(lab: &Lab, board: &Board, laptop: &Laptop<'_>) -> 
     one_way::end(board)?;
     contains(&refused.fails()?, "Check that board's power")?;
     ended
+}
+
+/// The laptop's own machine becomes the worker, which spares a third board.
+fn is_sent_to_a_manager(lab: &Lab, manager: &Board, laptop: &Laptop<'_>) -> Result<()> {
+    let worker = laptop.computer;
+    let token = docker(manager, "swarm join-token -q worker")?;
+    let join = format!("swarm join --token {} {}:2377", token.trim(), manager.address());
+    worker.start()?;
+    lab.wait_for("the worker", TIMEOUT, || docker(worker, &join).map(Some))?;
+
+    let line = format!("bramble --api tcp://{} app ls", worker.address());
+    contains(&laptop.types(&line).fails()?, "Only managers accept certificates")
 }
 
 /// The real docker command writes the contexts.

@@ -161,6 +161,7 @@ fn removal(shop: &Shop<'_>) -> Result<()> {
     let before = shop.files()?;
     let said = shop.command("app rm shop --volumes --yes")?;
     contains(&said, "2 files in shop_photos will go")?;
+    contains(&said, "\"bramble undo\" lists the files")?;
 
     let (lab, worker) = (shop.project.lab, shop.project.lab.board(2));
     worker.power_off()?;

@@ -27,6 +27,12 @@ pub fn debian(package: &str) -> Result<PathBuf> {
     })
 }
 
+/// Shell lines that hide this machine's own Docker Compose in the current mount namespace.
+pub const HIDE_DOCKER_PLUGINS: &str =
+    "for folder in /usr/lib/docker /usr/libexec/docker /usr/local/lib/docker /usr/local/libexec/docker; do
+    if [ -d $folder ]; then mount -t tmpfs none $folder; fi
+done";
+
 /// Debian 13's Docker Compose, which Bramble's image has too.
 ///
 /// # Errors

@@ -90,7 +90,8 @@ impl Upgrade {
         }
         if self.from == RELEASED {
             story.step("today's command names the release that it needs", &log, || {
-                commands::new_command_names_its_release(lab.board(1))
+                commands::new_command_names_its_release(lab.board(1))?;
+                commands::new_command_deploys(lab.board(1))
             })?;
         }
         let data = story.step("it makes twins of a volume, and backups", &log, || {

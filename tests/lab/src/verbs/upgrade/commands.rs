@@ -5,8 +5,9 @@ use std::{fs, path::Path};
 use anyhow::{Context, Result, ensure};
 use lab::{
     Board, Lab,
-    ask::{TIMEOUT, bramble, contains, docker, words},
+    ask::{TIMEOUT, bramble, contains, docker, script, words},
     cargo::daemon_binary,
+    packages::{HIDE_DOCKER_PLUGINS, compose},
 };
 
 /// The program writes its version's number once, so the file tells which backup the volume comes from.
@@ -71,6 +72,27 @@ pub fn new_command_names_its_release(board: &Board) -> Result<()> {
         let refused = board.sh(&[&[&*program], &words(line)[..]].concat()).fails()?;
         contains(&refused, "to 0.5.0").context(line)?;
     }
+    Ok(())
+}
+
+/// Has today's command deploy and remove an app on boards that read no compose file for it, and set no files aside.
+pub fn new_command_deploys(board: &Board) -> Result<()> {
+    let file = board.state_dir().with_file_name("notes.yaml");
+    fs::write(&file, FILE)?;
+    let program = daemon_binary().display().to_string();
+    let deploy = format!(
+        "{program} app deploy notes --file {} --yes --env NUMBER=1",
+        file.display()
+    );
+
+    let without_compose = format!("{HIDE_DOCKER_PLUGINS}; PATH=/absent DOCKER_CONFIG=/absent exec {deploy}");
+    let refused = board.sh(&["unshare", "--mount", "sh", "-c", &without_compose]);
+    contains(&refused.fails()?, "update the cluster to 0.5.0")?;
+
+    let plugins = compose()?.with_file_name("");
+    script(board, &format!("PATH={}:$PATH {deploy}", plugins.display()))?;
+    let said = script(board, &format!("{program} app rm notes --volumes --forget --yes"))?;
+    ensure!(!said.contains("bramble undo"), "an undo is promised:\n{said}");
     Ok(())
 }
 
