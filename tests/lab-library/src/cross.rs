@@ -64,7 +64,7 @@ impl Environment {
         let mut rustup_home = None;
         // Without micromamba, cross has rustup download the library for aarch64.
         if on_path("micromamba").is_some() {
-            let toolchain = conda_toolchain(&mut tell)?;
+            let toolchain = toolchain(&mut tell)?;
             rustup_home = Some(link_in_private_rustup(&toolchain)?);
             path.insert(0, toolchain.join("bin"));
         }
@@ -114,19 +114,13 @@ fn cross_program(mut tell: impl FnMut(&str)) -> Result<PathBuf> {
     Ok(folder.join("bin/cross"))
 }
 
-/// The folder of the toolchain that `cross/setup` makes of conda-forge's packages.
-fn conda_toolchain(mut tell: impl FnMut(&str)) -> Result<PathBuf> {
+/// The folder of the toolchain that `cross/setup` makes.
+fn toolchain(mut tell: impl FnMut(&str)) -> Result<PathBuf> {
     let folder = repository().join("target/cross").join(TOOLCHAIN);
     if !folder.exists() {
         tell("fetching a Rust toolchain for aarch64 into target/cross");
     }
     run(building("cross/setup").arg(&folder)).ok()?;
-    // The script falls back on Debian's rustc, which doesn't run in the container.
-    ensure!(
-        folder.join("bin/cargo").is_file(),
-        "{} is not conda-forge's toolchain: remove it, and check that `micromamba search rust` works",
-        folder.display()
-    );
     Ok(folder)
 }
 

@@ -79,16 +79,11 @@ pub fn image_of(revision: &str, run: impl Fn(&mut Command) -> Result<()>) -> Res
         return Ok(image);
     }
     unpack(&commit, &source)?;
-    // Downloads serve both commits.
-    for folder in ["cross/toolchain", "image/cache"] {
-        let (ours, theirs) = (
-            repository().join("target").join(folder),
-            source.join("target").join(folder),
-        );
-        if let Some(parent) = theirs.parent().filter(|_| ours.is_dir()) {
-            fs::create_dir_all(parent)?;
-            symlink(ours, &theirs)?;
-        }
+    // Downloaded packages serve both commits. The toolchain does not: each commit's cross/setup would replace the other's.
+    let cache = repository().join("target/image/cache");
+    if cache.is_dir() {
+        fs::create_dir_all(source.join("target/image"))?;
+        symlink(cache, source.join("target/image/cache"))?;
     }
     let script = "cross/build --debug && image/build --base debian --version \"$0\" --compress none \
                   --daemon target/cross/build/aarch64-unknown-linux-gnu/debug/bramble";
