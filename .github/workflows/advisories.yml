@@ -29,7 +29,7 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - run: rustup default 1.95.0
+      - run: rustup default 1.100.1
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -33,7 +33,7 @@ jobs:
   run:
     runs-on: ubuntu-24.04
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # containerd can't keep its layers on the container's own overlay file system.
       options: --privileged --init --cgroupns=host --volume /dev:/dev --volume /tmp --volume /var/lib/docker
       volumes:

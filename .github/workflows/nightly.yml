@@ -1,4 +1,4 @@
-# All tests, those of `cargo test` on aarch64, and a check with the oldest supported Rust.
+# All tests, and those of `cargo test` on aarch64.
 name: nightly
 
 on:
@@ -12,7 +12,7 @@ jobs:
   # `cargo lab test --all` takes longer than a job may, so the lab divides its pieces among several.
   plan:
     runs-on: ubuntu-24.04
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     timeout-minutes: 20
     permissions:
       contents: read
@@ -58,26 +58,9 @@ jobs:
           persist-credentials: false
       # GitHub promises only 14 GB.
       - run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup /usr/share/swift
-      - run: rustup default 1.95.0
+      - run: rustup default 1.100.1
       - uses: Swatinem/rust-cache@v2
         with:
           save-if: ${{ github.ref == 'refs/heads/main' }}
       - run: cargo install cross --locked
       - run: cross test --target aarch64-unknown-linux-gnu
-
-  # The pinned Rust accepts code that an older compiler refuses. Clippy only reports newer APIs, not newer type inference.
-  oldest-rust:
-    runs-on: ubuntu-24.04
-    container: rust:1.95.0-bookworm
-    timeout-minutes: 60
-    permissions:
-      contents: read
-    steps:
-      - uses: actions/checkout@v6
-        with:
-          persist-credentials: false
-      - run: apt-get update && apt-get install --yes protobuf-compiler libprotobuf-dev
-      - run: |
-          oldest=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
-          rustup toolchain install "$oldest" --profile minimal
-          cargo "+$oldest" check --locked --workspace --all-targets

@@ -54,7 +54,7 @@ jobs:
     needs: check
     runs-on: ubuntu-24.04
     # cross/setup and image/build need Debian 12.
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     timeout-minutes: 90
     permissions:
       contents: read
@@ -77,7 +77,7 @@ jobs:
     needs: check
     runs-on: ubuntu-24.04
     # The package needs the C library that it is built with, or a newer one: Debian 12's.
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     timeout-minutes: 90
     permissions:
       contents: read
@@ -102,6 +102,7 @@ jobs:
       matrix:
         include:
           # Static glibc could not look up .local names. Debian 11's library is old enough for most laptops.
+          # The image only provides that library and rustup: a step installs the pinned Rust.
           - { target: x86_64-unknown-linux-gnu, runner: ubuntu-24.04, container: "rust:1.95.0-bullseye" }
           - { target: aarch64-unknown-linux-gnu, runner: ubuntu-24.04-arm, container: "rust:1.95.0-bullseye" }
           - { target: aarch64-apple-darwin, runner: macos-15 }
@@ -117,7 +118,7 @@ jobs:
         shell: bash
     env:
       TARGET: ${{ matrix.target }}
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
     steps:
       # The program contains the ready apps' files, which must keep their line ends.
       - run: git config --global core.autocrlf false
@@ -148,7 +149,7 @@ jobs:
   files:
     needs: [check, daemon, amd64, command, manual]
     runs-on: ubuntu-24.04
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     timeout-minutes: 60
     environment: ${{ github.ref_type == 'tag' && 'release' || '' }}
     permissions:

@@ -179,7 +179,7 @@ pub fn tools() -> Result<PathBuf> {
         install.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
         lab::run(install.current_dir(folder))
             .ok()
-            .context("cannot install the page's tools; they need Node.js 20")
+            .context("cannot install the page's tools; they need Node.js 26")
             .map(drop)
     })?;
     Ok(folder.join("node_modules"))

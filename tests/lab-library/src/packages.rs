@@ -141,7 +141,7 @@ pub fn program(name: &str, by_hand: &str) -> Result<PathBuf> {
 pub fn with_node(program: &Path) -> Result<Command> {
     let mut command = Command::new(program);
     if on_path("npm").is_none() {
-        let own = conda_or_advice("nodejs", "apt-get install npm")?.join("bin");
+        let own = conda_or_advice("nodejs=26", "nvm install 26")?.join("bin");
         command.env("PATH", path_with(own)?);
     }
     Ok(command)

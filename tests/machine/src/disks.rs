@@ -47,7 +47,7 @@ impl Disks {
     }
 
     pub fn present_card(&self) -> Option<&Card> {
-        Some(&self.card).filter(|_| self.plugged().card)
+        self.plugged().card.then_some(&self.card)
     }
 
     pub fn present_ssd(&self) -> Option<&Card> {

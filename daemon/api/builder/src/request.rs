@@ -157,7 +157,7 @@ fn network_mode(query: &Query, has_session: bool) -> Result<Option<&str>, Error>
 }
 
 fn exporters(outputs: Vec<Output>, names: &[String]) -> Vec<Exporter> {
-    let name = || Some(("name".to_owned(), names.join(","))).filter(|_| !names.is_empty());
+    let name = || (!names.is_empty()).then_some(("name".to_owned(), names.join(",")));
     if outputs.is_empty() {
         return vec![Exporter {
             r#type: "moby".to_owned(),

@@ -4,8 +4,8 @@ use crate::place::escape;
 use crate::refusal::{Refusal, at};
 use axum::body::Body;
 use axum::http::{StatusCode, header};
-use axum::response::{Html, IntoResponse, Response};
-use maud::Markup;
+use axum::response::{IntoResponse, Response};
+use maud::Html;
 use model::errdefs::Error;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -102,7 +102,7 @@ pub(crate) enum Reply {
     /// A message, and the link to the place that shows the result.
     Go(String, String),
     /// Markup for the form's result area; the form keeps its values.
-    Shown(Markup),
+    Shown(Html),
     /// The risks of a change that was not made, one on each line, and the token that agrees to them.
     Question(String, String),
     /// A small download, with its file name.
@@ -132,7 +132,7 @@ impl IntoResponse for Reply {
                 (StatusCode::BAD_REQUEST, [(QUESTION_HEADER, token)], text).into_response()
             }
             Self::Download(path) => ([(DOWNLOAD_HEADER, path)], "").into_response(),
-            Self::Shown(markup) => Html(markup.into_string()).into_response(),
+            Self::Shown(markup) => axum::response::Html(markup.into_string()).into_response(),
             Self::File(name, body) => {
                 let kind = (
                     header::CONTENT_TYPE.as_str(),

@@ -15,7 +15,7 @@ use crate::view::View;
 use axum::Router;
 use axum::http::{HeaderMap, HeaderValue};
 use client::ApiClient;
-use maud::Markup;
+use maud::Html;
 use model::errdefs::Error;
 use model::{AccessRole, Timestamp};
 use std::cell::Cell;
@@ -80,7 +80,7 @@ impl Page {
     }
 
     /// A place now, and its tag. `query` has its address `at`, and the browser's time `zone`.
-    pub async fn look(&self, headers: &HeaderMap, query: &Fields) -> Result<(HeaderValue, Markup), Error> {
+    pub async fn look(&self, headers: &HeaderMap, query: &Fields) -> Result<(HeaderValue, Html), Error> {
         let role = self.access.role(headers).await?;
         let (changes, state) = (self.observer.changes(), self.observer.state().await);
         let until = Instant::now() + LOOKUP_WAIT;
@@ -88,7 +88,8 @@ impl Page {
             let arrived = self.lookups.arrived.notified();
             let (seen, is_complete) = self.render((&state, changes), role, headers, query);
             if is_complete || tokio::time::timeout_at(until, arrived).await.is_err() {
-                return Ok((tag(&seen.0), seen));
+                let page = seen.into_string();
+                return Ok((tag(&page), Html::from_already_escaped(page)));
             }
         }
     }
@@ -100,7 +101,7 @@ impl Page {
         role: AccessRole,
         headers: &HeaderMap,
         query: &Fields,
-    ) -> (Markup, bool) {
+    ) -> (Html, bool) {
         let is_complete = Cell::new(true);
         let ask = |query: Query| {
             let is_quick = query.is_quick();
@@ -137,7 +138,7 @@ impl Page {
         headers: &HeaderMap,
         query: &Fields,
         known: &HeaderValue,
-    ) -> Result<(HeaderValue, Markup), Error> {
+    ) -> Result<(HeaderValue, Html), Error> {
         loop {
             let _timeout = tokio::time::timeout(CHECK_INTERVAL, self.lookups.arrived.notified()).await;
             let (tag, seen) = self.look(headers, query).await?;

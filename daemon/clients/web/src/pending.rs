@@ -6,7 +6,7 @@
 use crate::lookups::Query;
 use crate::view::{View, unavailable};
 use management::diagnosis::readable;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use model::errdefs::Error;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -47,7 +47,7 @@ fn subject(query: &Query) -> &'static str {
 }
 
 /// The note for a lookup that has failed with this error, or else is loading.
-pub(crate) fn note(query: &Query, error: Option<&Error>) -> Markup {
+pub(crate) fn note(query: &Query, error: Option<&Error>) -> Html {
     let subject = subject(query);
     match error.map(|error| readable(error.to_string(), error.reason())) {
         Some(cause) => unavailable(&format!("Could not load {subject}: {cause}")),
@@ -61,7 +61,7 @@ pub(crate) fn is_absence(error: &Error) -> bool {
 }
 
 /// Renders a place, and begins its `main` with the notes that the place has left out.
-pub(crate) fn with_notes(view: &View<'_>, render: impl FnOnce(&View<'_>) -> Markup) -> Markup {
+pub(crate) fn with_notes(view: &View<'_>, render: impl FnOnce(&View<'_>) -> Html) -> Html {
     let notes = RefCell::new(BTreeSet::new());
     let ask = |query: Query| {
         let answer = (view.ask)(query.clone());
@@ -70,7 +70,7 @@ pub(crate) fn with_notes(view: &View<'_>, render: impl FnOnce(&View<'_>) -> Mark
             Some(Err(error)) if !is_absence(error) => Some(note(&query, Some(error))),
             Some(_) => None,
         };
-        notes.borrow_mut().extend(missing.map(Markup::into_string));
+        notes.borrow_mut().extend(missing.map(Html::into_string));
         answer
     };
     let mut page = render(&View { ask: &ask, ..*view }).into_string();
@@ -81,10 +81,11 @@ pub(crate) fn with_notes(view: &View<'_>, render: impl FnOnce(&View<'_>) -> Mark
         .find("<main")
         .and_then(|tag| Some(tag + page[tag..].find('>')? + 1));
     if let Some(start) = start.filter(|_| !notes.is_empty()) {
-        let block = html! { div #pending { @for note in &notes { (PreEscaped(note)) } } };
+        let block =
+            html! { div #pending { @for note in &notes { (Html::from_already_escaped(note.clone())) } } };
         page.insert_str(start, &block.into_string());
     }
-    PreEscaped(page)
+    Html::from_already_escaped(page)
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ use client::Upload;
 use futures::StreamExt as _;
 use httpd::body::announced;
 use httpd::{Admission, refusal_status};
-use maud::Markup;
+use maud::Html;
 use model::errdefs::Error;
 use model::https::{AUTHORITY_PATH, HttpsStatus};
 use model::{AccessRole, FileChange, FileUpload, Hidden, UploadStatus};
@@ -134,7 +134,7 @@ async fn admit(State(page): State<Arc<Page>>, request: Request, next: Next) -> R
     next.run(request).await
 }
 
-fn markup(markup: Markup) -> Response {
+fn markup(markup: Html) -> Response {
     axum::response::Html(markup.into_string()).into_response()
 }
 

@@ -3,7 +3,7 @@
 use crate::cluster::ClusterState;
 use crate::lookups::{Answer, Query};
 use crate::pending;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{AccessRole, Notice, Secret, Timestamp};
 use serde::de::DeserializeOwned;
 
@@ -51,17 +51,17 @@ impl View<'_> {
     }
 
     /// The reply to a `GET` of the API, or else the note to show in its place.
-    pub fn call<T: DeserializeOwned>(&self, call: management::api::Call<T>) -> Result<T, Markup> {
+    pub fn call<T: DeserializeOwned>(&self, call: management::api::Call<T>) -> Result<T, Html> {
         self.get(Query::Api(call.uri))
     }
 
     /// The answer to a query, or else the note to show in its place.
-    pub fn get<T: DeserializeOwned>(&self, query: Query) -> Result<T, Markup> {
+    pub fn get<T: DeserializeOwned>(&self, query: Query) -> Result<T, Html> {
         let answer = self.bytes(query)?;
         serde_json::from_slice(&answer).map_err(|error| unavailable(&error.to_string()))
     }
 
-    fn bytes(&self, query: Query) -> Result<bytes::Bytes, Markup> {
+    fn bytes(&self, query: Query) -> Result<bytes::Bytes, Html> {
         match (self.ask)(query.clone()) {
             Some(Ok(answer)) => Ok(answer),
             Some(Err(error)) => Err(pending::note(&query, Some(&error))),
@@ -70,7 +70,7 @@ impl View<'_> {
     }
 
     /// An app's status, or else the note to show in its place; none if the app is gone, or the leader runs an earlier release.
-    pub fn app_status(&self, app: &str) -> Result<Option<management::AppStatus>, Markup> {
+    pub fn app_status(&self, app: &str) -> Result<Option<management::AppStatus>, Html> {
         let call = management::api::apps(Some(app));
         match (self.ask)(Query::api(&call.uri)) {
             Some(Err(error)) if pending::is_absence(&error) => Ok(None),
@@ -79,7 +79,7 @@ impl View<'_> {
     }
 
     /// The cluster's secrets, without their values.
-    pub fn secrets(&self) -> Result<Vec<Secret>, Markup> {
+    pub fn secrets(&self) -> Result<Vec<Secret>, Html> {
         self.get(Query::api("/secrets"))
     }
 
@@ -98,7 +98,7 @@ impl View<'_> {
 }
 
 /// The note in place of content that could not be fetched. While a place has one, the browser keeps the forms that the user has edited.
-pub(crate) fn unavailable(why: &str) -> Markup {
+pub(crate) fn unavailable(why: &str) -> Html {
     html! { p.note data-missing { (why) } }
 }
 

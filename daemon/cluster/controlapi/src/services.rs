@@ -119,7 +119,7 @@ pub fn create(
         meta: Meta::new(now),
         endpoint: endpoint(&spec),
         job_status: spec.is_job().then(|| JobStatus {
-            last_execution: Some(now).filter(|_| !is_timed(&spec)),
+            last_execution: (!is_timed(&spec)).then_some(now),
             ..JobStatus::default()
         }),
         spec_version: Some(Version {
@@ -269,7 +269,7 @@ pub fn previous(service: &Service, now: Timestamp) -> Result<(ServiceSpec, Optio
         reason: None,
     };
     // A job runs again: there is no rolling update that could come to an end.
-    Ok((spec, Some(status).filter(|_| !service.spec.is_job())))
+    Ok((spec, (!service.spec.is_job()).then_some(status)))
 }
 
 /// A leader of an earlier release would run the tasks on a network of their own.
@@ -299,7 +299,7 @@ fn run_again(service: &mut Service, new: &ServiceSpec, now: Timestamp) {
     let forced = new.task_template.force_update != service.spec.task_template.force_update;
     let job = service.job_status.get_or_insert_default();
     job.job_iteration.index += 1;
-    job.last_execution = Some(now).filter(|_| forced || !is_timed(new));
+    job.last_execution = (forced || !is_timed(new)).then_some(now);
 }
 
 /// A service goes; the plan ends its tasks.

@@ -38,7 +38,7 @@ pub fn wanted<'v>(view: &'v View, reports: &Reports) -> Option<&'v Arc<Node>> {
     };
     if let Some(standby) = current(view) {
         let is_promoted = standby.spec.role == NodeRole::Manager && ready(standby).is_some();
-        return Some(standby).filter(|_| may_have_copy(standby) && !is_promoted);
+        return (may_have_copy(standby) && !is_promoted).then_some(standby);
     }
     let others = || view.nodes().filter(|node| node.id != manager.id);
     if others().any(|node| node.has_manager_rights()) || !Format::Upkeep.is_read_by(manager) {
@@ -57,7 +57,7 @@ pub fn awaited<'v>(view: &'v View, reports: &Reports) -> Option<&'v Arc<Node>> {
     let standby = view.node(reports.unheard_standby.as_ref()?)?;
     let is_given_up =
         standby.spec.availability == Availability::Drain && !standby.spec.labels.contains_key(UPDATING);
-    Some(standby).filter(|_| !is_given_up)
+    (!is_given_up).then_some(standby)
 }
 
 /// The only manager's last start, as a number; 0 without a standby. If it differs between the manager's store and the standby's copy, the

@@ -36,7 +36,8 @@ pub async fn follow(
         let floating = held_address(&node).filter(|_| routing.gateway.is_some());
         let problem = Box::pin(apply(&mut gateway, &routing, floating, page_port))
             .await
-            .err();
+            .err()
+            .map(|problem| *problem);
         let pause = match &problem {
             Some(_) => Some(backoff.advance()),
             None => {
@@ -58,7 +59,7 @@ async fn apply(
     routing: &Routing,
     floating: Option<Ipv4Addr>,
     page_port: Option<u16>,
-) -> Result<(), Condition> {
+) -> Result<(), Box<Condition>> {
     let refusal = floating.and_then(|_| overlap(floating::links().iter().map(|link| link.subnet)));
     let applied = match floating.filter(|_| refusal.is_none()) {
         Some(floating) => gateway.serve(routing, floating, page_port).await,
@@ -66,7 +67,7 @@ async fn apply(
     };
     let advice = "the kernel must have WireGuard; if the port is in use, change the setting vpn_port";
     applied.map_err(|error| problem(error).advise(advice))?;
-    refusal.map_or(Ok(()), Err)
+    refusal.map_or(Ok(()), |refusal| Err(refusal.into()))
 }
 
 /// The condition of a board that the VPN's route would cut off from a part of its LAN.

@@ -71,7 +71,7 @@ impl JoinKeys {
         let cluster = node.membership.borrow().cluster.clone();
         if cluster.is_empty() {
             // It joined by token: a key on its card is of another cluster.
-            return std::future::pending().await;
+            match std::future::pending::<Infallible>().await {}
         }
         let named = node.config.cluster.as_ref();
         let is_on_card = named.is_some_and(|named| named.eq_ignore_ascii_case(&cluster));
@@ -90,7 +90,8 @@ impl JoinKeys {
                 self.kept.send_replace(Some(kept.clone()));
                 let failure = self.settle(node, &kept, is_on_card).await.err();
                 retry_at = failure.as_ref().map(|_| Instant::now() + RETRY_INTERVAL);
-                node.conditions.set(Source::JoinKey, failure);
+                node.conditions
+                    .set(Source::JoinKey, failure.map(|failure| *failure));
                 tried = Some(kept);
             }
             tokio::select! {
@@ -128,11 +129,11 @@ impl JoinKeys {
         tracing::info!("using the cluster's new join key");
     }
 
-    async fn settle(&self, node: &Node, kept: &KeptJoinKey, is_on_card: bool) -> Result<(), Condition> {
+    async fn settle(&self, node: &Node, kept: &KeptJoinKey, is_on_card: bool) -> Result<(), Box<Condition>> {
         let failed = |what: &str, advice: &str, error: anyhow::Error| {
             let message = format!("{what}: {error:#}");
             tracing::warn!("{message}");
-            Condition::new(ConditionKind::JoinKeyOnCard, message).advise(advice)
+            Box::new(Condition::new(ConditionKind::JoinKeyOnCard, message).advise(advice))
         };
         let (state, saved) = (node.config.state_dir.clone(), kept.clone());
         blocking(move || save(&saved, &state)).await.map_err(|error| {

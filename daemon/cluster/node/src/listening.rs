@@ -48,7 +48,7 @@ impl SecondListener {
         loop {
             let (wanted, is_open) = (membership.get().listens_also_at, self.0.borrow().is_some());
             let Some(at) = wanted.filter(|_| !is_open) else {
-                return std::future::pending().await;
+                match std::future::pending::<Infallible>().await {}
             };
             match bind(at).await {
                 Ok(listener) => self.replace(Some(listener)),

@@ -80,13 +80,14 @@ mod tests {
     use super::*;
     use crate::request::Request;
     use crate::types::Entry;
-    use openraft::{CommittedLeaderId, EntryPayload, LogId};
+    use crate::types::log_id;
+    use openraft::EntryPayload;
 
     /// Later releases must read all that this one writes.
     #[test]
     fn an_entry_has_these_bytes() {
         let entry = Entry {
-            log_id: LogId::new(CommittedLeaderId::new(2, 1), 7),
+            log_id: log_id(2, 1, 7),
             payload: EntryPayload::Normal(Request::new(state::Transaction::new()).unwrap()),
         };
         let bytes = encode(&entry).unwrap();

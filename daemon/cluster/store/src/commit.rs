@@ -6,9 +6,12 @@ use crate::runtime::answer_timeout;
 use crate::store::{Store, UnansweredCommits};
 use crate::types::ManagerNode;
 use model::Version;
-use openraft::error::{CheckIsLeaderError, ClientWriteError, RaftError};
+use openraft::errors::{ClientWriteError, LinearizableReadError, RaftError};
+use openraft::raft::linearizable_read::LinearizerOption;
+use openraft::rt::WatchReceiver as _;
 use state::{MAX_TRANSACTION, Transaction, View};
 use std::collections::BTreeMap;
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// A transaction that took effect.
@@ -61,26 +64,22 @@ impl Store {
         if !self.wait_for_transfer().await {
             return Err(Unavailable::NoQuorum);
         }
-        // openraft waits for one heartbeat's answers only: a busy moment is not a lost quorum.
+        // No earlier heartbeat counts: openraft's lease never ends.
+        let fresh =
+            LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(self.timing.commit_timeout);
         let asking = async {
-            loop {
-                match self.raft.ensure_linearizable().await {
-                    Err(RaftError::APIError(CheckIsLeaderError::QuorumNotEnough(_))) => {
-                        tokio::time::sleep(self.timing.heartbeat).await;
-                    }
-                    answer => break answer,
-                }
-            }
+            let linearizer = self.raft.get_read_linearizer(fresh).await?;
+            Ok(linearizer.await_ready(&self.raft).await?)
         };
         let reading = tokio::time::timeout(self.timing.commit_timeout, asking).await;
         match reading.map_err(|_| Unavailable::NoQuorum)? {
             Ok(_) => Ok(self.view()),
-            Err(RaftError::APIError(CheckIsLeaderError::ForwardToLeader(forward))) => {
+            Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => {
                 Err(Unavailable::NotLeader {
                     leader: forward.leader_node.map(|place| place.node),
                 })
             }
-            Err(RaftError::APIError(CheckIsLeaderError::QuorumNotEnough(_))) => Err(Unavailable::NoQuorum),
+            Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => Err(Unavailable::NoQuorum),
             Err(RaftError::Fatal(_)) => Err(Unavailable::Stopped),
         }
     }
@@ -136,13 +135,17 @@ impl Store {
                 }),
                 Err(conflict) => Err(CommitError::Conflict(conflict)),
             },
-            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => {
-                Err(CommitError::NotLeader {
-                    leader: forward.leader_node.map(|place: ManagerNode| place.node),
-                })
-            }
-            Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(_))) => Err(CommitError::Stopped),
-            Err(RaftError::Fatal(_)) => Err(CommitError::Stopped),
+            Err(RaftError::APIError(
+                ClientWriteError::ForwardToLeader(forward) | ClientWriteError::LogEntryDiscarded(forward),
+            )) => Err(CommitError::NotLeader {
+                leader: forward.leader_node.map(|place: ManagerNode| place.node),
+            }),
+            Err(
+                RaftError::APIError(
+                    ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_),
+                )
+                | RaftError::Fatal(_),
+            ) => Err(CommitError::Stopped),
         }
     }
 
@@ -192,8 +195,8 @@ impl Store {
             return true;
         }
         let mut metrics = self.raft.metrics();
-        let written = metrics.borrow().last_log_index;
-        let taken = metrics.wait_for(|metrics| {
+        let written = metrics.borrow_watched().last_log_index;
+        let taken = metrics.wait_until(|metrics| {
             let applied = metrics.last_applied.map(|last| last.index);
             applied >= written || !metrics.state.is_leader() || metrics.running_state.is_err()
         });

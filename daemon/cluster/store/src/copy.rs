@@ -4,8 +4,8 @@ use crate::disk::Disk;
 use crate::error::OpenError;
 use crate::seal::Seal;
 use crate::snapshot;
-use crate::types::{LogId, SnapshotMeta};
-use openraft::CommittedLeaderId;
+use crate::types::SnapshotMeta;
+use crate::types::log_id;
 use state::View;
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// [`OpenError`]
 pub fn write_copy(dir: &Path, seal: Arc<dyn Seal>, view: &View) -> Result<(), OpenError> {
     let disk = Disk::open(dir, seal, Arc::new(|_| true))?;
-    let last = LogId::new(CommittedLeaderId::new(1, 0), view.index());
+    let last = log_id(1, 0, view.index());
     let meta = SnapshotMeta {
         last_log_id: Some(last),
         last_membership: Default::default(),

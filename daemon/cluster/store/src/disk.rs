@@ -19,7 +19,9 @@ use crate::snapshot::Files;
 use crate::types::{LogId, Vote};
 use journal::{COMMITTED, Journal, Values};
 use parking_lot::Mutex;
-use redb::{Database, ReadableDatabase as _, TableDefinition, WriteTransaction};
+use redb::{
+    CompactionMode, Database, ReadableDatabase as _, ReadableTable as _, TableDefinition, WriteTransaction,
+};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
@@ -134,7 +136,7 @@ impl Disk {
         // Purged entries leave holes; a card has few writes to give, so they are closed only here.
         let length = std::fs::metadata(&path).map_or(0, |meta| meta.len());
         if length > COMPACT_ABOVE && used(&database)? < length / 2 {
-            database.compact().map_err(failed)?;
+            database.compact(CompactionMode::Balanced).map_err(failed)?;
         }
         let files = Files::new(dir.to_owned(), seal.clone(), reserve.clone());
         let disk = Self {

@@ -1,8 +1,8 @@
 //! Stands for election when the leader is gone.
 //!
-//! openraft's own timer is off, for two reasons. It begins another election after half a second, and later votes don't count: on boards with busy
-//! cards or processors nobody would be elected, or the new leader would be replaced before its first message arrives. And it has no "pre-vote"
-//! (Ongaro's thesis, 9.6): a manager that stands ends the term of a leader that works well.
+//! openraft's own timer is off, for two reasons. It begins another election after half a second: on boards with busy
+//! cards or processors nobody would be elected, or the new leader would be replaced before its first message arrives. And managers of the
+//! last release have no "pre-vote" (Ongaro's thesis, 9.6): a manager that stands ends the term of a leader that works well.
 //!
 //! ```text
 //! the leader is silent ─ does it answer? ─┬─ yes ─→ wait longer for it
@@ -21,12 +21,14 @@ mod timer;
 use crate::codec;
 use crate::leader_contact::LeaderContact;
 use crate::options::Timing;
+use crate::reply::Reply;
 use crate::runtime;
 use crate::store::Store;
 use crate::transport::{Transport, Verb};
-use crate::types::{Member, Metrics, Raft, Vote, is_majority};
+use crate::types::{Member, Metrics, Raft, Types, Vote, is_majority, no_vote};
 pub(crate) use closed_leader::replace_closed_leaders;
-use openraft::error::RaftError;
+use openraft::Instant as _;
+use openraft::errors::RaftError;
 use openraft::raft::{VoteRequest, VoteResponse};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -105,7 +107,7 @@ pub(crate) async fn stand_when_due(
             sleep(timing.heartbeat).await;
             continue;
         }
-        if raft.trigger().elect().await.is_err() {
+        if raft.trigger().elect(false).await.is_err() {
             return;
         }
         let stands = metrics.wait_for(|metrics| metrics.vote != vote || metrics.running_state.is_err());
@@ -116,8 +118,8 @@ pub(crate) async fn stand_when_due(
 /// Handles a vote request. During the leader's lease, openraft gets the [`question`] instead, and so rejects the request.
 pub(crate) async fn vote(
     store: &Store,
-    request: VoteRequest<u64>,
-) -> Result<VoteResponse<u64>, RaftError<u64>> {
+    request: VoteRequest<Types>,
+) -> Result<VoteResponse<Types>, RaftError<Types>> {
     let (raft, contact) = (&store.raft, &store.leader_contact);
     let transferring = *store.transferring.borrow();
     let known = raft.with_raft_state(|state| (*state.vote_ref(), state.vote_last_modified()));
@@ -126,6 +128,11 @@ pub(crate) async fn vote(
         && renewed.is_some_and(|at| at.elapsed() <= store.timing.election.1)
         && contact.heard().closed != Some(vote);
 
+    // openraft's own lease never ends, and yields only to a request that names the leader's vote.
+    let request = VoteRequest {
+        leadership_transfer_from: Some(vote),
+        ..request
+    };
     let mut response = raft.vote(if has_lease { question() } else { request }).await?;
     if response.vote_granted {
         contact.note_vote(response.vote);
@@ -136,12 +143,12 @@ pub(crate) async fn vote(
 }
 
 /// A request for the oldest vote there is. No manager grants it, so it only asks for the vote and the log that a manager has.
-fn question() -> VoteRequest<u64> {
-    VoteRequest::new(Vote::default(), None)
+fn question() -> VoteRequest<Types> {
+    VoteRequest::new(no_vote(), None)
 }
 
 /// A manager's answer to the [`question`].
-async fn ask(transport: &Arc<dyn Transport>, peer: &Member) -> Option<VoteResponse<u64>> {
+async fn ask(transport: &Arc<dyn Transport>, peer: &Member) -> Option<VoteResponse<Types>> {
     let question = codec::encode(&question()).ok()?;
     let (transport, peer) = (transport.clone(), peer.clone());
     let answer = runtime::spawn(async move {
@@ -150,7 +157,7 @@ async fn ask(transport: &Arc<dyn Transport>, peer: &Member) -> Option<VoteRespon
             .await
     });
     let answer = answer.await.ok()?.ok()?;
-    let answer: Result<VoteResponse<u64>, RaftError<u64>> = codec::decode(&answer).ok()?;
+    let answer: Reply<VoteResponse<Types>> = codec::decode(&answer).ok()?;
     answer.ok()
 }
 
@@ -169,7 +176,7 @@ fn is_of_leader(vote: &Vote, id: u64) -> bool {
 fn ask_others(
     transport: &Arc<dyn Transport>,
     metrics: &Metrics,
-) -> JoinSet<Option<(u64, VoteResponse<u64>)>> {
+) -> JoinSet<Option<(u64, VoteResponse<Types>)>> {
     let mut asked = JoinSet::new();
     let others = metrics.membership_config.voter_ids();
     for peer in others.filter_map(|id| Member::of(metrics, id)) {

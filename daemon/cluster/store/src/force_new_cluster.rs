@@ -10,10 +10,11 @@ use crate::failure;
 use crate::request::Request;
 use crate::seal::Seal;
 use crate::snapshot;
-use crate::types::{Entry, LogId, Member, Vote};
-use openraft::{CommittedLeaderId, EntryPayload, Membership};
+use crate::types::log_id;
+use crate::types::{Entry, LogId, Member, Vote, no_vote};
+use openraft::{EntryPayload, Membership};
 use state::{Transaction, View};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -34,12 +35,12 @@ pub fn force_new_cluster(
     let (last, view) = newest(&disk)?;
     let nothing = || OpenError::Corrupt("the store contains no cluster".to_owned());
     let (last, (me, transaction)) = (last.ok_or_else(nothing)?, first(&view).ok_or_else(nothing)?);
-    let voted = disk.vote()?.unwrap_or_default();
+    let voted = disk.vote()?.unwrap_or_else(no_vote);
     let term = voted.leader_id.term.max(last.leader_id.term) + 1;
     let place = me.place();
-    let quorum = Membership::new(vec![BTreeSet::from([me.id])], BTreeMap::from([(me.id, place)]));
+    let quorum = Membership::from(BTreeMap::from([(me.id, place)]));
     let entry = |after: u64, payload| Entry {
-        log_id: LogId::new(CommittedLeaderId::new(term, me.id), last.index + after),
+        log_id: log_id(term, me.id, last.index + after),
         payload,
     };
     let request = Request::new(transaction).map_err(|error| OpenError::Raft(error.to_string()))?;

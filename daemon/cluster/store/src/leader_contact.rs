@@ -63,7 +63,7 @@ impl LeaderContact {
 
     /// The leader that spoke has this vote.
     pub fn note_sender(&self, vote: &Vote) {
-        self.heard.lock().sender = vote.leader_id().voted_for();
+        self.heard.lock().sender = Some(vote.leader_id.node_id);
     }
 
     /// This manager voted for another.

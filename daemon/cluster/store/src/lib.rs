@@ -29,6 +29,7 @@ mod open;
 mod options;
 mod recent_entries;
 mod removed;
+mod reply;
 mod request;
 mod reserve;
 mod runtime;

@@ -2,10 +2,10 @@
 
 use crate::codec;
 use crate::error::TransportError;
+use crate::reply::Reply;
 use crate::transport::{Transport, Verb};
 use crate::types::{LogId, Member};
 use bytes::Bytes;
-use openraft::error::RaftError;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use std::collections::HashMap;
@@ -33,24 +33,16 @@ pub(crate) struct Link {
 
 impl Link {
     /// Sends a message and reads the answer, which is a sign of life.
-    pub async fn call<A, E>(
+    pub async fn call<A: DeserializeOwned>(
         &mut self,
         verb: Verb,
         body: Bytes,
         timeout: Duration,
-    ) -> Result<Result<A, RaftError<u64, E>>, TransportError>
-    where
-        A: DeserializeOwned,
-        E: std::error::Error + DeserializeOwned + 'static,
-    {
+    ) -> Result<Reply<A>, TransportError> {
         self.reached = false;
         let answer = self.transport.call(&self.peer, verb, body, timeout).await?;
-        let answer: Result<A, RaftError<u64, E>> =
+        let answer =
             codec::decode(&answer).map_err(|error| TransportError::Unreachable(error.to_string()))?;
-        if let Err(RaftError::Fatal(ended)) = &answer {
-            // Its store has ended: there is somebody, but no manager.
-            return Err(TransportError::Unreachable(ended.to_string()));
-        }
         self.reached = true;
         self.last_contacts.lock().insert(self.peer.id, Instant::now());
         Ok(answer)

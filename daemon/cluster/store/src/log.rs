@@ -1,6 +1,6 @@
 //! The log, as Raft wants it: entries are on disk before they are acknowledged.
 //!
-//! A card may lose its last entries with its power all the same. openraft's feature `loosen-follower-log-revert` lets the leader send them again.
+//! A card may lose its last entries with its power all the same. openraft's setting `allow_log_reversion` lets the leader send them again.
 //! Raft promises nothing for such a card:
 //!
 //! - Entries that its manager had acknowledged are on one disk fewer than a majority, perhaps.
@@ -14,11 +14,12 @@
 use crate::disk::{Disk, DiskThread};
 use crate::failure;
 use crate::recent_entries::RecentEntries;
-use crate::types::{Entry, LogId, StorageError, Types, Vote};
-use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
-use openraft::{ErrorSubject, ErrorVerb, OptionalSend, RaftLogReader, StorageIOError};
+use crate::types::{Entry, LogId, Types, Vote};
+use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
+use openraft::{LogIdOptionExt as _, OptionalSend, RaftLogReader};
 use parking_lot::Mutex;
 use std::fmt::Debug;
+use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
@@ -46,33 +47,33 @@ impl Log {
             recent: Arc::default(),
         }
     }
-
-    async fn on_disk<T: Send + 'static>(
-        &self,
-        subject: ErrorSubject<u64>,
-        verb: ErrorVerb,
-        work: impl FnOnce(&Disk) -> failure::Result<T> + Send + 'static,
-    ) -> Result<T, StorageError> {
-        on_disk(&self.disk, subject, verb, work).await
-    }
 }
 
-/// Does work on the disk, and tells Raft in its own words when that fails.
+/// Does work on the disk, with the type of error that Raft expects.
 pub(crate) async fn on_disk<T: Send + 'static>(
     disk: &DiskThread,
-    subject: ErrorSubject<u64>,
-    verb: ErrorVerb,
     work: impl FnOnce(&Disk) -> failure::Result<T> + Send + 'static,
-) -> Result<T, StorageError> {
-    let done = disk.run(work).await;
-    done.map_err(|error| StorageIOError::new(subject, verb, openraft::AnyError::error(error)).into())
+) -> io::Result<T> {
+    disk.run(work).await.map_err(io::Error::other)
 }
 
 impl RaftLogReader<Types> for Log {
+    /// The vote from before a restart. A former leader has to be elected again, when `elections` finds it due. openraft would stand at
+    /// once, although the others may have a new leader; with that turned off, its metrics would still show the vote of a leader.
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        let mut vote = on_disk(&self.disk, Disk::vote).await?;
+        if let Some(vote) = &mut vote
+            && vote.leader_id.node_id == self.me
+        {
+            vote.committed = false;
+        }
+        Ok(vote)
+    }
+
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> io::Result<Vec<Entry>> {
         let range = (range.start_bound().cloned(), range.end_bound().cloned());
         let recent = match range {
             (Bound::Included(start), Bound::Excluded(end)) => self.recent.lock().get(start, end, usize::MAX),
@@ -81,19 +82,16 @@ impl RaftLogReader<Types> for Log {
         if let Some(entries) = recent {
             return Ok(entries);
         }
-        self.on_disk(ErrorSubject::Logs, ErrorVerb::Read, move |disk| {
-            disk.entries(range)
-        })
-        .await
+        on_disk(&self.disk, move |disk| disk.entries(range)).await
     }
 
     /// For followers: as many as fit a message, at least one. So what lies behind a follower is never in memory at once.
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, StorageError> {
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let recent = self.recent.lock().get(start, end, MAX_BATCH_BYTES);
         if let Some(entries) = recent {
             return Ok(entries);
         }
-        self.on_disk(ErrorSubject::Logs, ErrorVerb::Read, move |disk| {
+        on_disk(&self.disk, move |disk| {
             disk.some_entries(start..end, MAX_BATCH_BYTES)
         })
         .await
@@ -103,9 +101,9 @@ impl RaftLogReader<Types> for Log {
 impl RaftLogStorage<Types> for Log {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
         let read = |disk: &Disk| Ok((disk.purged()?, disk.last()?));
-        let (purged, last) = self.on_disk(ErrorSubject::Logs, ErrorVerb::Read, read).await?;
+        let (purged, last) = on_disk(&self.disk, read).await?;
         let last = last.map(|entry| entry.log_id).or(purged);
         Ok(LogState {
             last_purged_log_id: purged,
@@ -117,67 +115,45 @@ impl RaftLogStorage<Types> for Log {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let vote = *vote;
-        self.on_disk(ErrorSubject::Vote, ErrorVerb::Write, move |disk| {
-            disk.set_vote(&vote)
-        })
-        .await
+        on_disk(&self.disk, move |disk| disk.set_vote(&vote)).await
     }
 
-    /// The vote from before a restart. Who led then has to be elected again: openraft would let it lead on in the same term. If its card was set
-    /// back meanwhile, the others would take its new entries for those that they have under the same numbers.
-    async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        let read = self.on_disk(ErrorSubject::Vote, ErrorVerb::Read, |disk| disk.vote());
-        let mut vote = read.await?;
-        if let Some(vote) = &mut vote
-            && vote.leader_id.node_id == self.me
-        {
-            vote.committed = false;
-        }
-        Ok(vote)
-    }
-
-    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         self.committed = committed;
         Ok(())
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
-        self.on_disk(ErrorSubject::Logs, ErrorVerb::Read, |disk| disk.committed())
-            .await
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        on_disk(&self.disk, |disk| disk.committed()).await
     }
 
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> Result<(), StorageError>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
     where
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<Entry> = entries.into_iter().collect();
         let committed = self.committed;
-        let written = self.on_disk(ErrorSubject::Logs, ErrorVerb::Write, move |disk| {
+        let written = on_disk(&self.disk, move |disk| {
             let sizes = disk.append(&entries, committed.as_ref())?;
             Ok(entries.into_iter().zip(sizes))
         });
         let written = written.await?;
         self.recent.lock().append(written);
-        callback.log_io_completed(Ok(()));
+        callback.io_completed(Ok(()));
         Ok(())
     }
 
-    async fn truncate(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        self.recent.lock().truncate(log_id.index);
-        self.on_disk(ErrorSubject::Log(log_id), ErrorVerb::Delete, move |disk| {
-            disk.truncate(log_id.index)
-        })
-        .await
+    async fn truncate_after(&mut self, kept: Option<LogId>) -> io::Result<()> {
+        let first = kept.next_index();
+        self.recent.lock().truncate(first);
+        on_disk(&self.disk, move |disk| disk.truncate(first)).await
     }
 
-    async fn purge(&mut self, log_id: LogId) -> Result<(), StorageError> {
+    async fn purge(&mut self, log_id: LogId) -> io::Result<()> {
         self.recent.lock().purge(log_id.index);
-        self.on_disk(ErrorSubject::Log(log_id), ErrorVerb::Delete, move |disk| {
-            disk.purge(&log_id)
-        })
-        .await
+        on_disk(&self.disk, move |disk| disk.purge(&log_id)).await
     }
 }

@@ -1,12 +1,13 @@
 //! Raft membership changes, made by the leader. Every call is idempotent.
 
 use crate::error::MembershipError;
+use crate::metrics;
 use crate::status::{MemberInfo, has_newest};
 use crate::store::Store;
-use crate::types::{ManagerNode, Member};
+use crate::types::{ManagerNode, Member, Metrics};
 use model::NodeId;
-use openraft::error::{ClientWriteError, RaftError};
-use openraft::{ChangeMembers, RaftMetrics};
+use openraft::ChangeMembers;
+use openraft::errors::{ClientWriteError, RaftError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ impl Store {
         self.change(ChangeMembers::AddNodes(added), true).await
     }
 
-    /// Promotes a learner to voter. Also completes a change that a previous leader started or that timed out: openraft leaves it in
+    /// Promotes a learner to voter. Also completes a change that a leader of the last release has left in
     /// joint consensus, which needs a majority of the old managers too, and they may be gone.
     ///
     /// # Errors
@@ -49,10 +50,7 @@ impl Store {
         }
         let members = self.status().borrow().members.clone();
         // Includes voters that are being added or removed.
-        let voters: BTreeSet<u64> = self
-            .raft
-            .metrics()
-            .borrow()
+        let voters: BTreeSet<u64> = metrics::latest(&self.raft)
             .membership_config
             .voter_ids()
             .collect();
@@ -122,8 +120,7 @@ impl Store {
     pub fn successors(&self) -> Vec<NodeId> {
         // Never hold both locks: the status is locked while it is derived from the metrics.
         let members = self.status().borrow().members.clone();
-        let metrics = self.raft.metrics().borrow().clone();
-        successors(&members, &metrics)
+        successors(&members, &metrics::latest(&self.raft))
     }
 
     async fn change(
@@ -137,13 +134,15 @@ impl Store {
             .map_err(|_| MembershipError::Failed("timed out waiting for a majority of managers".to_owned()))?
         {
             Ok(_) => Ok(()),
-            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(MembershipError::NotLeader),
+            Err(RaftError::APIError(
+                ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_),
+            )) => Err(MembershipError::NotLeader),
             Err(error) => Err(MembershipError::Failed(error.to_string())),
         }
     }
 }
 
-fn successors(members: &[MemberInfo], metrics: &RaftMetrics<u64, ManagerNode>) -> Vec<NodeId> {
+fn successors(members: &[MemberInfo], metrics: &Metrics) -> Vec<NodeId> {
     let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
     let others = members
         .iter()
@@ -177,13 +176,14 @@ mod tests {
     use super::*;
     use crate::status::CATCH_UP;
     use crate::types::StoredMembership;
-    use openraft::{CommittedLeaderId, LogId, Membership};
+    use crate::types::log_id;
+    use openraft::Membership;
     use std::sync::Arc;
 
     #[test]
     fn only_managers_that_answer_and_have_the_newest_entries_can_lead_next() {
         const LAST: u64 = 1_000;
-        let entry = |index| Some(LogId::new(CommittedLeaderId::new(1, 1), index));
+        let entry = |index| Some(log_id(1, 1, index));
         // This one, one that lacks a few entries, one that gets a snapshot, one that is away, and one that does not vote.
         let managers = [
             (1, entry(LAST), true),
@@ -210,12 +210,13 @@ mod tests {
         let membership = Membership::new(
             vec![BTreeSet::from([1, 2, 3, 4])],
             places.collect::<BTreeMap<_, _>>(),
-        );
-        let metrics = RaftMetrics {
+        )
+        .unwrap();
+        let metrics = Metrics {
             last_applied: entry(LAST),
             membership_config: Arc::new(StoredMembership::new(None, membership)),
             replication: Some(managers.map(|(id, matching, _)| (id, matching)).into()),
-            ..RaftMetrics::new_initial(1)
+            ..Metrics::new_initial(1)
         };
         assert_eq!(successors(&members, &metrics), [NodeId::from("n2")]);
     }

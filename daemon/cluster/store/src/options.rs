@@ -4,7 +4,7 @@ use crate::disk::NewestFormat;
 use crate::seal::Seal;
 use crate::transport::Transport;
 use crate::types::Member;
-use openraft::{Config, SnapshotPolicy};
+use openraft::{Config, SnapshotPolicy, StepDownPolicy};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,13 +87,16 @@ pub(crate) fn raft_config(timing: &Timing) -> Result<Config, String> {
         // `snapshot::take_when_due` takes them: how often is a setting of the cluster, which can change.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: timing.keep_entries,
+        // A card that loses power may lose entries that it had acknowledged (see `log`).
+        allow_log_reversion: Some(true),
+        removed_leader_step_down: StepDownPolicy::After(0),
         ..Config::default()
     };
 
-    // Without openraft's timer, these two are only its lease, which can't end early. `elections::vote` keeps the lease instead.
+    // Without openraft's timer, this is only its lease, after which a leader with slow followers would refuse commits. So that lease
+    // never ends, and `elections::vote` keeps the real one.
     Ok(Config {
-        election_timeout_min: 1,
-        election_timeout_max: 2,
+        election_timeout_max: u32::MAX.into(),
         ..config.validate().map_err(|error| error.to_string())?
     })
 }

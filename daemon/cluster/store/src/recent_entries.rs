@@ -63,11 +63,12 @@ impl RecentEntries {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use openraft::{CommittedLeaderId, EntryPayload, LogId};
+    use crate::types::log_id;
+    use openraft::EntryPayload;
 
     fn entries(indices: impl IntoIterator<Item = u64>, size: usize) -> Vec<(Entry, usize)> {
         let entry = |index| Entry {
-            log_id: LogId::new(CommittedLeaderId::new(1, 1), index),
+            log_id: log_id(1, 1, index),
             payload: EntryPayload::Blank,
         };
         indices.into_iter().map(|index| (entry(index), size)).collect()

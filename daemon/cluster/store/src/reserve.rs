@@ -143,47 +143,47 @@ impl ReservedFile {
         // After a failed sync, the page cache holds data that never reached the card, and ext4 marks it clean. Entries read from the
         // cache would be acknowledged, then lost in a power cut.
         posix_fadvise(&file, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED)?;
-        let file = FileBackend::new(file).map_err(Error::other)?;
+        let file = FileBackend::new(file);
         reserve.fill();
         Ok(Self { file, reserve })
     }
 }
 
-type Locked<T> = std::result::Result<T, redb::BackendError>;
+type BackendResult<T> = std::result::Result<T, redb::BackendError>;
 
 impl StorageBackend for ReservedFile {
-    fn len(&self) -> Result<u64> {
+    fn len(&self) -> BackendResult<u64> {
         self.file.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> BackendResult<()> {
         self.file.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> Result<()> {
-        self.reserve.with(|| self.file.set_len(len))
+    fn set_len(&self, len: u64) -> BackendResult<()> {
+        Ok(self.reserve.with(|| Ok(self.file.set_len(len)?))?)
     }
 
-    fn sync_data(&self) -> Result<()> {
+    fn sync_data(&self) -> BackendResult<()> {
         // A failed sync may have lost unknown data, so it is not retried.
         self.file.sync_data()?;
         self.reserve.fill();
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> Result<()> {
-        self.reserve.with(|| self.file.write(offset, data))
+    fn write(&self, offset: u64, data: &[u8]) -> BackendResult<()> {
+        Ok(self.reserve.with(|| Ok(self.file.write(offset, data)?))?)
     }
 
-    fn close(&self) -> Result<()> {
+    fn close(&self) -> BackendResult<()> {
         self.file.close()
     }
 
-    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Locked<bool> {
+    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> BackendResult<bool> {
         self.file.try_lock_range(start, end)
     }
 
-    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Locked<()> {
+    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> BackendResult<()> {
         self.file.unlock_range(start, end)
     }
 }

@@ -1,13 +1,10 @@
-//! openraft's view of tokio, with two differences: managers may take their time to answer, and Raft can have threads of its own.
-//!
-//! openraft gives an answer as long as there is between two heartbeats, 250 ms. A follower answers once its card has the entries, and a
-//! card that is being written to takes seconds for that; a processor that unpacks an image takes long, too. Then all answers would come
-//! too late, and nothing could be committed by managers that are well.
+//! openraft's view of tokio, in which Raft can have threads of its own.
 //!
 //! The daemon's other threads plan, and render what users ask for. A list of thousands of tasks takes a slow board a good part of a second:
 //! with several at once, the other managers would miss their leader.
 
-use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
+use openraft::{AsyncRuntime, OptionalSend};
+use openraft_rt_tokio::TokioRuntime;
 use std::future::Future;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -36,7 +33,8 @@ where
 
 /// Largest message, in bytes: below what the wire carries.
 pub(crate) const MAX_MESSAGE: usize = 3 << 20;
-/// The time that another manager has for an answer to a heartbeat.
+/// The time that another manager has for an answer to a heartbeat. openraft's 250 ms are too short: a follower answers once its card has the
+/// entries, and a card that is being written to takes seconds for that.
 const MIN_RPC_TIMEOUT: Duration = Duration::from_secs(2);
 /// A message of so many bytes may take a second longer: over Wi-Fi, or to a board that is busy. If large entries had no more time than small
 /// ones, a slow follower would never get past them.
@@ -48,9 +46,9 @@ pub(crate) fn answer_timeout(bytes: usize) -> Duration {
     MIN_RPC_TIMEOUT.saturating_add(Duration::from_secs(seconds))
 }
 
-/// tokio, with more time for answers and Raft's own threads.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Runtime;
+/// tokio, with Raft's own threads.
+#[derive(Debug)]
+pub(crate) struct Runtime(Tokio);
 
 type Tokio = TokioRuntime;
 
@@ -62,16 +60,24 @@ impl AsyncRuntime for Runtime {
     type TimeoutError = <Tokio as AsyncRuntime>::TimeoutError;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = <Tokio as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = <Tokio as AsyncRuntime>::ThreadLocalRng;
-    type OneshotSender<T: OptionalSend> = <Tokio as AsyncRuntime>::OneshotSender<T>;
-    type OneshotReceiverError = <Tokio as AsyncRuntime>::OneshotReceiverError;
-    type OneshotReceiver<T: OptionalSend> = <Tokio as AsyncRuntime>::OneshotReceiver<T>;
+    type Mpsc = <Tokio as AsyncRuntime>::Mpsc;
+    type Watch = <Tokio as AsyncRuntime>::Watch;
+    type Oneshot = <Tokio as AsyncRuntime>::Oneshot;
+    type Mutex<T: OptionalSend + 'static> = <Tokio as AsyncRuntime>::Mutex<T>;
 
-    /// A message to another manager is all that openraft sets such a time for. How long it really has depends on its size: see `network`.
+    fn new(threads: usize) -> Self {
+        Self(Tokio::new(threads))
+    }
+
+    fn block_on<F: Future<Output = T>, T>(&mut self, future: F) -> T {
+        self.0.block_on(future)
+    }
+
     fn timeout<R, F: Future<Output = R> + OptionalSend>(
         duration: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        Tokio::timeout(duration.max(answer_timeout(MAX_MESSAGE)), future)
+        Tokio::timeout(duration, future)
     }
 
     fn spawn<T>(future: T) -> Self::JoinHandle<T::Output>
@@ -103,9 +109,5 @@ impl AsyncRuntime for Runtime {
 
     fn thread_rng() -> Self::ThreadLocalRng {
         Tokio::thread_rng()
-    }
-
-    fn oneshot<T: OptionalSend>() -> (Self::OneshotSender<T>, Self::OneshotReceiver<T>) {
-        Tokio::oneshot()
     }
 }

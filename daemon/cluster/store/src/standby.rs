@@ -3,6 +3,7 @@
 
 use crate::store::Store;
 use crate::types::Metrics;
+use openraft::rt::WatchReceiver as _;
 use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -21,12 +22,12 @@ impl Store {
         let standbys = self.status.borrow().standbys.clone();
         for standby in standbys.iter().filter(|one| one.reachable && one.caught_up) {
             let mut metrics = self.raft.metrics();
-            if matching(&metrics.borrow(), standby.id) < Some(self.missed_by_standby.load(Relaxed)) {
+            if matching(&metrics.borrow_watched(), standby.id) < Some(self.missed_by_standby.load(Relaxed)) {
                 continue;
             }
             let has_entry =
                 |metrics: &Metrics| matching(metrics, standby.id).is_none_or(|last| last >= index);
-            if tokio::time::timeout(TIMEOUT, metrics.wait_for(has_entry))
+            if tokio::time::timeout(TIMEOUT, metrics.wait_until(has_entry))
                 .await
                 .is_err()
             {

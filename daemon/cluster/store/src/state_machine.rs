@@ -4,12 +4,16 @@ use crate::disk::{Disk, DiskThread};
 use crate::failure;
 use crate::log::on_disk;
 use crate::removed::Removed;
-use crate::snapshot::{self, Draft, SnapshotData};
-use crate::types::{Applied, Entry, LogId, Snapshot, SnapshotMeta, StorageError, StoredMembership, Types};
+use crate::snapshot::{self, SnapshotData};
+use crate::types::{
+    Applied, Entry, LogId, RaftSnapshotMeta, Snapshot, SnapshotMeta, StoredMembership, Types,
+};
 use bytes::Bytes;
-use openraft::storage::RaftStateMachine;
-use openraft::{EntryPayload, ErrorSubject, ErrorVerb, OptionalSend, RaftSnapshotBuilder, StorageIOError};
+use futures::{Stream, TryStreamExt as _};
+use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use state::View;
+use std::io;
 use tokio::sync::watch;
 
 /// The state after applying all entries up to an index. Cheap to clone.
@@ -106,20 +110,29 @@ impl StateMachine {
 }
 
 impl RaftStateMachine<Types> for StateMachine {
+    type SnapshotData = SnapshotData;
     type SnapshotBuilder = Builder;
 
-    async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), StorageError> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         Ok((self.state.last, self.state.membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Applied>, StorageError>
+    async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
-        I::IntoIter: OptionalSend,
+        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
-        let answers = entries.into_iter().map(|entry| self.apply_one(entry)).collect();
+        let mut answers = Vec::new();
+        while let Some((entry, responder)) = entries.try_next().await? {
+            let applied = self.apply_one(entry);
+            answers.extend(responder.map(|responder| (responder, applied)));
+        }
+
+        // A client that has its answer must find its transaction in the view.
         self.views.send_replace(self.state.view.clone());
-        Ok(answers)
+        for (responder, applied) in answers {
+            responder.send(applied);
+        }
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
@@ -129,20 +142,11 @@ impl RaftStateMachine<Types> for StateMachine {
         }
     }
 
-    /// Never called: [`snapshot::Receiver`] receives snapshots.
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<SnapshotData>, StorageError> {
-        Ok(Box::new(SnapshotData::Value(Bytes::new())))
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMeta,
-        snapshot: Box<SnapshotData>,
-    ) -> Result<(), StorageError> {
-        let SnapshotData::Received(draft) = *snapshot else {
-            let error =
-                openraft::AnyError::error("only a snapshot received from another manager can be installed");
-            return Err(StorageIOError::read_snapshot(Some(meta.signature()), error).into());
+    async fn install_snapshot(&mut self, meta: &RaftSnapshotMeta, snapshot: SnapshotData) -> io::Result<()> {
+        let SnapshotData::Received(draft) = snapshot else {
+            return Err(io::Error::other(
+                "only a snapshot received from another manager can be installed",
+            ));
         };
         let before = self.state.view.clone();
         let reading = self.disk.run_off_thread(move |_| {
@@ -152,43 +156,37 @@ impl RaftStateMachine<Types> for StateMachine {
         let (view, draft) = reading
             .await
             .inspect_err(|error| self.disk.note(error))
-            .map_err(|error| StorageIOError::read_snapshot(Some(meta.signature()), &error))?;
+            .map_err(io::Error::other)?;
+
         // When openraft asked for the log to be purged, the snapshot was not on the disk yet.
-        keep(&self.disk, meta.clone(), draft, Disk::install_snapshot).await?;
+        let stored = SnapshotMeta::from(meta.clone());
+        on_disk(&self.disk, move |disk| disk.install_snapshot(&stored, draft)).await?;
+
         // The entries that removed something since are not applied here.
         self.removed.note_difference(&self.state.view, &view);
-        self.state = AppliedState::new(meta.clone(), view);
+        self.state = AppliedState::new(meta.clone().into(), view);
         self.views.send_replace(self.state.view.clone());
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, StorageError> {
-        let found = on_disk(
-            &self.disk,
-            ErrorSubject::Snapshot(None),
-            ErrorVerb::Read,
-            |disk| disk.snapshot(),
-        )
-        .await?;
-        Ok(found.map(|(meta, data)| Snapshot {
-            meta,
-            snapshot: Box::new(data),
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+        let found = on_disk(&self.disk, Disk::snapshot).await?;
+        Ok(found.map(|(meta, snapshot)| Snapshot {
+            meta: meta.into(),
+            snapshot,
         }))
     }
 }
 
 impl RaftSnapshotBuilder<Types> for Builder {
+    type SnapshotData = SnapshotData;
+
     /// Any error here would stop openraft, but the store can continue without a new snapshot: a full card still has room for entries
     /// for a long time. So a write failure returns an empty snapshot, which makes openraft keep its current one.
-    async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
-        let id = match &self.state.last {
-            Some(applied) => format!("{}-{}", applied.leader_id, applied.index),
-            None => "0".to_owned(),
-        };
-        let meta = SnapshotMeta {
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+        let meta = RaftSnapshotMeta {
             last_log_id: self.state.last,
             last_membership: self.state.membership.clone(),
-            snapshot_id: id,
         };
         let view = self.state.view.clone();
         let writing = self
@@ -197,46 +195,33 @@ impl RaftSnapshotBuilder<Types> for Builder {
         // openraft looks at the meta alone. For a follower it asks for the bytes again (`get_current_snapshot`).
         let without_bytes = |meta| Snapshot {
             meta,
-            snapshot: Box::new(SnapshotData::Value(Bytes::new())),
+            snapshot: SnapshotData::Value(Bytes::new()),
         };
         match writing.await {
             Ok(draft) => {
-                keep(&self.disk, meta.clone(), draft, Disk::set_snapshot).await?;
+                let stored = SnapshotMeta::from(meta.clone());
+                on_disk(&self.disk, move |disk| disk.set_snapshot(&stored, draft)).await?;
                 Ok(without_bytes(meta))
             }
             Err(error) => {
                 tracing::warn!(%error, "writing a snapshot of the store failed: the Raft log grows until a snapshot succeeds");
-                Ok(without_bytes(SnapshotMeta::default()))
+                Ok(without_bytes(RaftSnapshotMeta::default()))
             }
         }
     }
-}
-
-/// Uses `set` to make a snapshot the one that the store loads after a restart.
-async fn keep(
-    disk: &DiskThread,
-    meta: SnapshotMeta,
-    draft: Draft,
-    set: fn(&Disk, &SnapshotMeta, Draft) -> failure::Result<()>,
-) -> Result<(), StorageError> {
-    let subject = ErrorSubject::Snapshot(Some(meta.signature()));
-    on_disk(disk, subject, ErrorVerb::Write, move |disk| {
-        set(disk, &meta, draft)
-    })
-    .await
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::tests::{TestSeal, create_service};
-    use openraft::CommittedLeaderId;
+    use crate::types::log_id;
     use state::Key;
     use std::sync::Arc;
 
     #[test]
     fn a_store_begins_with_all_that_is_known_to_be_committed() {
-        let id = |index| LogId::new(CommittedLeaderId::new(1, 1), index);
+        let id = |index| log_id(1, 1, index);
         let meta = SnapshotMeta {
             last_log_id: Some(id(2)),
             ..SnapshotMeta::default()
@@ -266,8 +251,8 @@ mod tests {
         };
         let (disk, removed) = (DiskThread::start(disk).unwrap(), Removed::default());
         let mut state_machine = StateMachine::new(disk, before, removed.clone(), watch::Sender::default());
-        let (meta, received) = (SnapshotMeta::default(), SnapshotData::Received(draft));
-        let installed = state_machine.install_snapshot(&meta, Box::new(received));
+        let (meta, received) = (RaftSnapshotMeta::default(), SnapshotData::Received(draft));
+        let installed = state_machine.install_snapshot(&meta, received);
         installed.await.unwrap();
         let is_removed = |id: &str| removed.has(&Key::Service(id.into()));
         assert_eq!([is_removed("gone"), is_removed("kept")], [true, false]);

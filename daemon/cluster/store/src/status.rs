@@ -2,9 +2,9 @@
 
 use crate::link::LastContacts;
 use crate::standby::STANDBY_IDS;
-use crate::types::{ManagerNode, Raft, is_majority};
+use crate::types::{Metrics, Raft, is_majority};
 use model::NodeId;
-use openraft::RaftMetrics;
+use openraft::rt::WatchReceiver as _;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -75,12 +75,13 @@ pub(crate) async fn follow(
             *known = now;
             news
         });
-        let leads_others = caught_up_at.is_some() && metrics.borrow().membership_config.nodes().count() > 1;
+        let leads_others =
+            caught_up_at.is_some() && metrics.borrow_watched().membership_config.nodes().count() > 1;
         tokio::select! {
             changed = metrics.changed() => if changed.is_err() { break },
             () = tokio::time::sleep(CHECK_INTERVAL), if leads_others => {}
         }
-        if metrics.borrow().running_state.is_err() {
+        if metrics.borrow_watched().running_state.is_err() {
             break;
         }
     }
@@ -96,7 +97,7 @@ type CaughtUpAt = Option<(u64, Option<u64>)>;
 
 /// True if an elected manager has applied what its log held when it was elected. Entries of leaders before it may have been
 /// acknowledged, and are committed only with its own first one (Raft, 5.4.2).
-fn caught_up(metrics: &RaftMetrics<u64, ManagerNode>, caught_up_at: &mut CaughtUpAt) -> bool {
+fn caught_up(metrics: &Metrics, caught_up_at: &mut CaughtUpAt) -> bool {
     let (term, log) = (metrics.current_term, metrics.last_log_index);
     let (_, wanted) = *caught_up_at.insert(caught_up_at.filter(|(of, _)| *of == term).unwrap_or((term, log)));
     metrics.last_applied.map(|applied| applied.index) >= wanted
@@ -104,7 +105,7 @@ fn caught_up(metrics: &RaftMetrics<u64, ManagerNode>, caught_up_at: &mut CaughtU
 
 /// `before`: the members that were known before.
 fn read(
-    metrics: &RaftMetrics<u64, ManagerNode>,
+    metrics: &Metrics,
     last_contacts: &LastContacts,
     before: &[MemberInfo],
     caught_up_at: &mut CaughtUpAt,
@@ -166,7 +167,7 @@ fn read(
 }
 
 /// True if another manager has the newest entries, or lacks a few at most. Only the leader knows it of any.
-pub(crate) fn has_newest(metrics: &RaftMetrics<u64, ManagerNode>, id: u64) -> bool {
+pub(crate) fn has_newest(metrics: &Metrics, id: u64) -> bool {
     let committed = metrics.last_applied.map_or(0, |last| last.index);
     let matching = metrics.replication.as_ref().and_then(|all| *all.get(&id)?);
     matching.is_some_and(|matching| matching.index + CATCH_UP >= committed)
@@ -182,7 +183,7 @@ mod tests {
     fn managers_that_have_left_are_forgotten() {
         let last_contacts = LastContacts::default();
         last_contacts.lock().insert(7, Instant::now());
-        let status = read(&RaftMetrics::new_initial(1), &last_contacts, &[], &mut None);
+        let status = read(&Metrics::new_initial(1), &last_contacts, &[], &mut None);
         assert_eq!(status, RaftStatus::default());
         assert!(last_contacts.lock().is_empty());
     }

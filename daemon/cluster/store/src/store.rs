@@ -9,11 +9,11 @@ use crate::snapshot::Receiver;
 use crate::status::{MemberInfo, RaftStatus};
 use crate::transport::Verb;
 use crate::turns::Turns;
-use crate::types::{ManagerNode, Member, Metrics, Raft};
+use crate::types::{Member, Metrics, Raft, Types};
 use bytes::Bytes;
 use model::{DiskFault, NodeId};
-use openraft::RaftMetrics;
-use openraft::error::Fatal;
+use openraft::errors::Fatal;
+use openraft::rt::WatchReceiver as _;
 use parking_lot::Mutex;
 use state::{Key, View};
 use std::sync::Arc;
@@ -93,7 +93,7 @@ impl Store {
 
     /// The last entry of the log that was applied here; 0 if there is none.
     pub fn applied(&self) -> u64 {
-        let applied = self.raft.metrics().borrow().last_applied;
+        let applied = self.raft.metrics().borrow_watched().last_applied;
         applied.map_or(0, |id| id.index)
     }
 
@@ -178,7 +178,7 @@ impl Store {
         };
         let follows_another = self.leader_contact.heard().leader.elapsed() < self.timing.election.0
             && self.last_followed().is_some_and(|leader| leader != *sender);
-        let vote = self.raft.metrics().borrow().vote;
+        let vote = self.raft.metrics().borrow_watched().vote;
         (leads || follows_another) && !network::has_outdated_vote(verb, body, &vote)
     }
 
@@ -204,13 +204,13 @@ impl Store {
 }
 
 /// Waits until Raft has ended, and says why; nothing if it was closed.
-async fn ended(mut metrics: watch::Receiver<RaftMetrics<u64, ManagerNode>>) -> Option<String> {
+async fn ended(mut metrics: watch::Receiver<Metrics>) -> Option<String> {
     let last = metrics.wait_for(|metrics| metrics.running_state.is_err()).await;
     match last.as_ref().map(|metrics| &metrics.running_state) {
         Ok(Err(Fatal::Stopped)) => None,
         Ok(Err(error)) => Some(error.to_string()),
         // Raft's task has ended without reporting why: it panicked.
-        Ok(Ok(())) | Err(_) => Some(Fatal::<u64>::Panicked.to_string()),
+        Ok(Ok(())) | Err(_) => Some(Fatal::<Types>::Panicked.to_string()),
     }
 }
 
@@ -220,10 +220,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_store_fails_however_raft_ends_unless_it_was_closed() {
-        let initial = RaftMetrics::new_initial(1);
+        let initial = Metrics::new_initial(1);
         let (sender, metrics) = watch::channel(initial.clone());
         for (end, failed) in [(Fatal::Panicked, true), (Fatal::Stopped, false)] {
-            sender.send_replace(RaftMetrics {
+            sender.send_replace(Metrics {
                 running_state: Err(end),
                 ..initial.clone()
             });

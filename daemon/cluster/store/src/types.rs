@@ -1,7 +1,11 @@
 //! Our types, as openraft is given them.
 
 use crate::request::Request;
+use crate::snapshot::SnapshotData;
+use crate::state_machine::StateMachine;
 use model::NodeId;
+use openraft::impls::leader_id_adv::LeaderId;
+use openraft::type_config::alias;
 use serde::{Deserialize, Serialize};
 use state::Conflict;
 use std::collections::BTreeSet;
@@ -26,21 +30,62 @@ openraft::declare_raft_types!(
         R = Applied,
         NodeId = u64,
         Node = ManagerNode,
-        Entry = openraft::Entry<Types>,
-        SnapshotData = crate::snapshot::SnapshotData,
         AsyncRuntime = crate::runtime::Runtime,
 );
 
-pub(crate) type Raft = openraft::Raft<Types>;
-pub(crate) type Metrics = openraft::RaftMetrics<u64, ManagerNode>;
-pub(crate) type Entry = openraft::Entry<Types>;
-pub(crate) type LogId = openraft::LogId<u64>;
-pub(crate) type Vote = openraft::Vote<u64>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<u64, ManagerNode>;
-pub(crate) type Snapshot = openraft::Snapshot<Types>;
+pub(crate) type Raft = openraft::Raft<Types, StateMachine>;
+pub(crate) type Metrics = openraft::RaftMetrics<Types>;
+pub(crate) type Entry = alias::EntryOf<Types>;
+pub(crate) type LogId = alias::LogIdOf<Types>;
+pub(crate) type Vote = alias::VoteOf<Types>;
+pub(crate) type RaftSnapshotMeta = alias::SnapshotMetaOf<Types>;
+pub(crate) type Snapshot = alias::SnapshotOf<Types, SnapshotData>;
 pub(crate) type Membership = openraft::Membership<u64, ManagerNode>;
-pub(crate) type StoredMembership = openraft::StoredMembership<u64, ManagerNode>;
-pub(crate) type StorageError = openraft::StorageError<u64>;
+pub(crate) type StoredMembership = alias::StoredMembershipOf<Types>;
+
+/// The ID of the entry at `index`, written by the leader `node_id` in `term`.
+pub(crate) fn log_id(term: u64, node_id: u64, index: u64) -> LogId {
+    LogId::new(LeaderId { term, node_id }, index)
+}
+
+/// The oldest vote there is.
+pub(crate) fn no_vote() -> Vote {
+    Vote::new(0, 0)
+}
+
+/// A snapshot's description on the disk and between managers. Unlike openraft's, it has an ID.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SnapshotMeta {
+    pub last_log_id: Option<LogId>,
+    pub last_membership: StoredMembership,
+    /// Tells the pieces of two snapshots apart. Format 1 also seals the snapshot's bytes with it.
+    pub snapshot_id: String,
+}
+
+impl From<RaftSnapshotMeta> for SnapshotMeta {
+    fn from(meta: RaftSnapshotMeta) -> Self {
+        let id = |last: LogId| {
+            format!(
+                "{}-{}-{}",
+                last.leader_id.term, last.leader_id.node_id, last.index
+            )
+        };
+        Self {
+            last_log_id: meta.last_log_id,
+            last_membership: meta.last_membership,
+            snapshot_id: meta.last_log_id.map_or_else(|| "0".to_owned(), id),
+        }
+    }
+}
+
+impl From<SnapshotMeta> for RaftSnapshotMeta {
+    fn from(meta: SnapshotMeta) -> Self {
+        Self {
+            last_log_id: meta.last_log_id,
+            last_membership: meta.last_membership,
+        }
+    }
+}
 
 /// True if these managers can decide: more than half of those that vote, and while members change, of those before and of those after.
 pub(crate) fn is_majority(membership: &Membership, there: &BTreeSet<u64>) -> bool {
@@ -84,13 +129,12 @@ impl Member {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeMap;
 
     #[test]
     fn a_majority_is_needed_of_the_members_before_and_after_a_change() {
         let quorum = |voters: &[&[u64]]| {
             let voters = voters.iter().map(|ids| ids.iter().copied().collect());
-            Membership::new(voters.collect(), BTreeMap::<u64, ManagerNode>::new())
+            Membership::new_with_defaults(voters.collect(), [])
         };
         let decides =
             |voters: &[&[u64]], there: &[u64]| is_majority(&quorum(voters), &there.iter().copied().collect());

@@ -86,7 +86,7 @@ impl Images {
             || snapshot::parent_of(&self.client, &image.snapshot)
                 .await?
                 .is_some();
-        Ok(Some(image).filter(|_| there))
+        Ok(there.then_some(image))
     }
 
     /// The image of a name, if it is here and fits. By a digest it is also found if it was pulled by a tag; it gets the other name

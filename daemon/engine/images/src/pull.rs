@@ -111,7 +111,7 @@ impl Images {
             transfers: &self.transfers,
             sources: &self.sources().await,
             // No registry knows a name that a user gave.
-            registry: Some(registry).filter(|_| wanted.tagged.is_none()),
+            registry: wanted.tagged.is_none().then_some(registry),
             reference: &name.at(&wanted.digest),
             name: &name.to_string(),
             platform: platform.as_ref().unwrap_or(&self.platform),

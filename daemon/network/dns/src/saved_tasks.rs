@@ -41,7 +41,7 @@ impl SavedTasks {
     /// disk must not stop the board's network, it only costs a restarted daemon's tasks their names.
     pub async fn write(&self, all: &BTreeMap<TaskId, TaskDns>) {
         let (file, text) = (self.file.clone(), serde_json::to_vec(all));
-        let text = text.map(|text| Some(text).filter(|_| !all.is_empty()));
+        let text = text.map(|text| (!all.is_empty()).then_some(text));
         let write = move || {
             if let Some(text) = text? {
                 return atomicfile::write_unsynced(&file, &text, atomicfile::PRIVATE);

@@ -5,7 +5,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::HeaderMap;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src
 /// The colour of a phone's bars around a page.
 pub const THEME_COLOUR: &str = "#3a1238";
 /// The decoration in a page's upper corner.
-pub const SPRIG: PreEscaped<&str> = PreEscaped(include_str!("sprig.svg"));
+pub const SPRIG: Html = Html::from_already_escaped_const(include_str!("sprig.svg"));
 /// The headers with which a proxy says that it asks for somebody else.
 pub const FORWARDING_HEADERS: [&str; 5] = [
     "forwarded",
@@ -46,7 +46,7 @@ impl Face {
     }
 
     /// The icon as an image, in which no script runs.
-    pub fn image(&self) -> Markup {
+    pub fn image(&self) -> Html {
         let svg = self.icon.as_deref().unwrap_or(include_str!("house.svg"));
         html! { img src={ "data:image/svg+xml;base64," (BASE64_STANDARD.encode(svg)) } alt=""; }
     }
@@ -58,7 +58,7 @@ pub fn is_forwarded(headers: &HeaderMap) -> bool {
 }
 
 /// A whole page. `head`: further elements of its head.
-pub fn document(title: &str, head: Markup, body: Markup) -> String {
+pub fn document(title: &str, head: Html, body: Html) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -67,7 +67,7 @@ pub fn document(title: &str, head: Markup, body: Markup) -> String {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="theme-color" content=(THEME_COLOUR);
                 title { (title) }
-                style { (PreEscaped(include_str!("palette.css"))) (PreEscaped(include_str!("guest.css"))) }
+                style { (Html::from_already_escaped_const(include_str!("palette.css"))) (Html::from_already_escaped_const(include_str!("guest.css"))) }
                 (head)
             }
             body { (SPRIG) (body) }
@@ -77,7 +77,7 @@ pub fn document(title: &str, head: Markup, body: Markup) -> String {
 }
 
 /// A page with one card, below an app's icon.
-pub fn card(face: &Face, heading: &str, content: Markup) -> String {
+pub fn card(face: &Face, heading: &str, content: Html) -> String {
     let body = html! { main.card { span.icon { (face.image()) } h1 { (heading) } (content) } };
     document(heading, html! {}, body)
 }

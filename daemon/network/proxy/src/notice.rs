@@ -7,7 +7,7 @@ use crate::sign_in::pages::{page, with};
 use guestpages::{Face, POLICY};
 use http::header::CONTENT_SECURITY_POLICY;
 use http::{Response, StatusCode};
-use maud::{PreEscaped, html};
+use maud::{Html, html};
 use model::household::Availability;
 
 /// The response header with a notice's predicate.
@@ -121,7 +121,7 @@ impl Notice {
             @if self.is_brief { div.busy {} }
             @if let Some(code) = self.script {
                 small { "It opens here as soon as it is ready." }
-                script data-notice=(self.predicate) { (PreEscaped(code)) }
+                script data-notice=(self.predicate) { (Html::from_already_escaped_const(code)) }
                 noscript { meta http-equiv="refresh" content="10"; }
             }
             @if let Some(detail) = &self.detail { details { summary { "Details" } small { (detail) } } }

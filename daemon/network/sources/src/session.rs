@@ -65,7 +65,7 @@ impl Session {
     /// Starts anew for each address of this board: a connection from the old address is dead, but may take long to fail.
     async fn follow_address(&mut self) -> Infallible {
         let Some(mut own) = self.own.clone() else {
-            return self.reconnect(None).await;
+            match self.reconnect(None).await {}
         };
         let mut address = other_address(&mut own, None).await;
         loop {

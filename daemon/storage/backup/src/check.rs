@@ -100,7 +100,7 @@ impl Findings {
         match fault {
             Fault::Damaged(reason) => {
                 self.lines.push(format!("{name} is damaged: {reason}"));
-                self.packs.extend(Some(id).filter(|_| kind == Kind::Pack));
+                self.packs.extend((kind == Kind::Pack).then_some(id));
             }
             Fault::Unreadable(reason) => self.lines.push(format!("{name} can't be read: {reason}")),
         }

@@ -216,7 +216,7 @@ impl Folder {
     /// Free bytes of its disk, if that tells.
     fn free(&self) -> Option<u64> {
         let disk = rustix::fs::statvfs(&self.path).ok()?;
-        Some(disk.f_bavail.saturating_mul(disk.f_frsize)).filter(|_| disk.f_blocks > 0)
+        (disk.f_blocks > 0).then_some(disk.f_bavail.saturating_mul(disk.f_frsize))
     }
 
     /// True if the folder is on the system's disk, whose failure would lose the backups too.

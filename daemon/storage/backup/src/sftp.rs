@@ -15,7 +15,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use russh_sftp::client::error::Error as SftpError;
 use russh_sftp::client::{Config, RawSftpSession};
 use russh_sftp::extensions::{FSYNC, HardlinkExtension, STATVFS};
-use russh_sftp::protocol::{File, FileAttributes, OpenFlags, Packet, Status, StatusCode};
+use russh_sftp::protocol::{File, FileAttributes, OpenFlags, Packet, SftpHandle, Status, StatusCode};
 use rustic_core::{BytesList, Id};
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -173,7 +173,7 @@ impl Session {
         let handle = self.sftp.opendir(folder).await?.handle;
         let mut all = Vec::new();
         loop {
-            match self.sftp.readdir(handle.as_str()).await {
+            match self.sftp.readdir(handle.clone()).await {
                 Ok(more) => all.extend(more.files),
                 Err(SftpError::Status(status)) if status.status_code == StatusCode::Eof => break,
                 Err(error) => return Err(error),
@@ -224,7 +224,7 @@ impl Session {
         read
     }
 
-    async fn read_open(&self, handle: &str, part: Option<(u32, u32)>) -> Asked<Vec<u8>> {
+    async fn read_open(&self, handle: &SftpHandle, part: Option<(u32, u32)>) -> Asked<Vec<u8>> {
         let (from, length) = match part {
             Some((from, length)) => (u64::from(from), u64::from(length)),
             None => (0, self.sftp.fstat(handle).await?.attrs.size.unwrap_or_default()),
@@ -235,7 +235,7 @@ impl Session {
         stream::iter(pieces).buffered(IN_FLIGHT).try_concat().await
     }
 
-    async fn read_piece(&self, handle: &str, from: u64, to: u64) -> Asked<Vec<u8>> {
+    async fn read_piece(&self, handle: &SftpHandle, from: u64, to: u64) -> Asked<Vec<u8>> {
         let (mut read, mut at) = (Vec::new(), from);
         // A server may send less than was asked for.
         while at < to {
@@ -282,7 +282,7 @@ impl Session {
         }
     }
 
-    async fn write_open(&self, handle: &str, content: &[Bytes]) -> Asked<()> {
+    async fn write_open(&self, handle: &SftpHandle, content: &[Bytes]) -> Asked<()> {
         let mut next = 0;
         let pieces = content.iter().flat_map(|part| part.chunks(PIECE));
         let pieces = pieces.map(|piece| {

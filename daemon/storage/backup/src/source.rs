@@ -37,7 +37,7 @@ pub(crate) fn open(folder: &File, path: &Path) -> Result<Option<File>> {
         Ok(file) => {
             let file = File::from(file);
             let is_file = file.metadata()?.is_file();
-            Ok(Some(file).filter(|_| is_file))
+            Ok(is_file.then_some(file))
         }
         Err(Errno::NOENT | Errno::NOTDIR | Errno::LOOP | Errno::NXIO) => Ok(None),
         Err(error) => Err(error.into()),

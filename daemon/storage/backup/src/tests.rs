@@ -355,7 +355,7 @@ fn a_full_disk_is_said_and_older_snapshots_stay() {
     fs::write(board.path("db/_data/large"), noise).unwrap();
     for room in 0..3 {
         let room = AtomicUsize::new(room);
-        let take = move |_| match room.fetch_update(Relaxed, Relaxed, |room| room.checked_sub(1)) {
+        let take = move |_| match room.try_update(Relaxed, Relaxed, |room| room.checked_sub(1)) {
             Ok(_) => Ok(()),
             Err(_) => Err(IoError::new(ErrorKind::StorageFull, "No space left on device")),
         };

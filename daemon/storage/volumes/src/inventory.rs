@@ -57,7 +57,7 @@ impl Volumes {
                     None if is_empty(&self.data(&name)) => Contents::Empty,
                     None => Contents::Files,
                 },
-                created_at: Some(volume.created_at).filter(|_| !self.is_offline(&name)),
+                created_at: (!self.is_offline(&name)).then_some(volume.created_at),
                 is_anonymous: volume.is_anonymous(),
                 data_disk: self.disk_of(&name),
                 mark: self.mark_of(&name, volume.options.is_none() && !volume.is_anonymous()),

@@ -41,7 +41,7 @@ pub(crate) fn update(config: &HostConfig, named: bool) -> Result<StandaloneChang
         all.limits.get_or_insert_default().nano_cpus = Some(0);
     }
     Ok(StandaloneChange {
-        restart: Some(standalone(config)?.restart).filter(|_| named),
+        restart: named.then_some(standalone(config)?.restart),
         resources,
         host_config: Box::new(limits(config)),
     })

@@ -168,7 +168,7 @@ fn filled_in(container: &LocalContainer, asked: &HostConfig, groups: &str) -> Ho
     host.memory_swappiness = host.memory_swappiness.filter(|value| *value != -1);
     let has_no_oom_control = groups == "2";
     host.oom_kill_disable = match host.oom_kill_disable {
-        None | Some(false) => Some(false).filter(|_| !has_no_oom_control),
+        None | Some(false) => (!has_no_oom_control).then_some(false),
         set => set,
     };
     host.pids_limit = host

@@ -98,7 +98,7 @@ impl Following {
 }
 
 fn render(container: &LocalContainer, before: &LocalSample, now: &LocalSample) -> Value {
-    let preread = Some(before.at).filter(|_| before.cpu != (0, 0, 0));
+    let preread = (before.cpu != (0, 0, 0)).then_some(before.at);
     let mut shown = json!({
         "id": container.id,
         "name": format!("/{}", container.task.name()),

@@ -18,7 +18,7 @@ use axum::Router;
 use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
-use axum::response::{Html, IntoResponse, Redirect, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use guestpages::{Faces, POLICY};
 use model::https::PRIVATE_DOMAINS;
@@ -187,7 +187,11 @@ async fn show(State((household, listener)): Served, headers: HeaderMap) -> Respo
         admin.as_deref(),
     );
     let policy = format!("{POLICY}; script-src 'self'; manifest-src 'self'; connect-src 'self' https:");
-    ([(header::CONTENT_SECURITY_POLICY, policy)], Html(page)).into_response()
+    (
+        [(header::CONTENT_SECURITY_POLICY, policy)],
+        axum::response::Html(page),
+    )
+        .into_response()
 }
 
 async fn manifest(State((household, _)): Served) -> Response {

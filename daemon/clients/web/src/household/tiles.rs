@@ -3,7 +3,7 @@
 use super::{LARGE_ICON, MANIFEST, PATH, SCRIPT, SMALL_ICON};
 use crate::addresses::is_away;
 use guestpages::{Face, Faces, THEME_COLOUR};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use model::household::{Availability, ServedApp};
 use model::https::{PRIVATE_DOMAINS, PROBE_PATH, is_within};
 use model::route::{Routing, covers};
@@ -16,7 +16,7 @@ pub(super) fn page(name: &str, routing: &Routing, faces: &Faces, host: &str, adm
         link rel="manifest" href=(MANIFEST);
         link rel="icon" href=(SMALL_ICON);
         link rel="apple-touch-icon" href=(SMALL_ICON);
-        style { (PreEscaped(include_str!("tiles.css"))) }
+        style { (Html::from_already_escaped_const(include_str!("tiles.css"))) }
         script type="module" src=(SCRIPT) {}
     };
     let body = html! {
@@ -37,7 +37,7 @@ pub(super) fn chosen(routing: &Routing) -> impl Iterator<Item = &ServedApp> {
         .filter_map(|name| routing.apps.iter().find(|app| app.name == *name))
 }
 
-fn tile(app: &ServedApp, faces: &Faces, link: Link) -> Markup {
+fn tile(app: &ServedApp, faces: &Faces, link: Link) -> Html {
     let plain = Face::plain(&app.name);
     let face = faces.get(&app.name).unwrap_or(&plain);
     let (class, state) = match app.availability {

@@ -4,7 +4,7 @@ use super::forms::{Target, input, select};
 use super::parts::{fold, section};
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Grant;
 use model::password::MIN_LENGTH;
 
@@ -15,7 +15,7 @@ const ROLES: [(&str, &str); 3] = [
 ];
 const TO: &str = "/act/contexts";
 
-pub(super) fn tab(view: &View<'_>) -> Markup {
+pub(super) fn tab(view: &View<'_>) -> Html {
     let password = html! {
         (select("Role", "role", &ROLES, ""))
         label { "Your current password" input type="password" name="password" autocomplete="current-password" required; }
@@ -41,7 +41,7 @@ pub(super) fn tab(view: &View<'_>) -> Markup {
     }
 }
 
-fn grants_of(view: &View<'_>, all: &[Grant]) -> Markup {
+fn grants_of(view: &View<'_>, all: &[Grant]) -> Html {
     let valid: Vec<&Grant> = all
         .iter()
         .filter(|grant| !grant.revoked && grant.expires_at > view.now)

@@ -11,7 +11,7 @@ use crate::rows::{ago, lasting};
 use crate::view::View;
 use management::api;
 use management::{Operation, OperationSpec};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{EntryType, HistoryEntry, HistoryPage, Notice, Severity};
 
 /// The periods of the history: the segment of the address, the name, and its length.
@@ -23,7 +23,7 @@ const PERIODS: [(&str, &str, Option<&str>); 3] = [
 /// The most entries that are shown.
 const LIMIT: usize = 500;
 
-pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
+pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Html> {
     let period = match rest {
         ["operation", id] => {
             return Some(operation(
@@ -53,7 +53,7 @@ pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
     })
 }
 
-fn history(view: &View<'_>, mut page: HistoryPage) -> Markup {
+fn history(view: &View<'_>, mut page: HistoryPage) -> Html {
     page.entries.reverse();
     let day = |entry: &HistoryEntry| view.local(entry.at, "%A, %-d %B %Y");
     let level = |entry: &HistoryEntry| match entry.severity {
@@ -118,13 +118,13 @@ fn happening(view: &View<'_>, entry: &HistoryEntry) -> String {
 }
 
 /// The running operations, or empty markup.
-pub(super) fn under_way(view: &View<'_>) -> Markup {
+pub(super) fn under_way(view: &View<'_>) -> Html {
     let mut all = sorted(&view.state.operations);
     all.retain(|one| !one.status.state.has_ended());
     html! { @if !all.is_empty() { (section("under-way", "Under way", list(view, &all))) } }
 }
 
-fn list(view: &View<'_>, all: &[&Operation]) -> Markup {
+fn list(view: &View<'_>, all: &[&Operation]) -> Html {
     html! {
         ul.rows {
             @for operation in all {
@@ -149,12 +149,12 @@ fn time(view: &View<'_>, operation: &Operation) -> String {
 }
 
 /// An operation's error, or one of its notes.
-fn sentence(view: &View<'_>, operation: &Operation, text: &str) -> Markup {
+fn sentence(view: &View<'_>, operation: &Operation, text: &str) -> Html {
     with_commands(&view.say(&operation.status.mentions.notice(text)))
 }
 
 /// Its progress, or the cause of its failure.
-fn progress(view: &View<'_>, operation: &Operation) -> Markup {
+fn progress(view: &View<'_>, operation: &Operation) -> Html {
     html! {
         @if let Some(error) = &operation.status.error { p.note.bad { (sentence(view, operation, error)) } }
         @if let Some(progress) = operation.progress.as_ref().filter(|_| !operation.status.state.has_ended()) {
@@ -164,7 +164,7 @@ fn progress(view: &View<'_>, operation: &Operation) -> Markup {
     }
 }
 
-fn operation(view: &View<'_>, operation: &Operation) -> Markup {
+fn operation(view: &View<'_>, operation: &Operation) -> Html {
     let (level, text) = state(operation);
     let by = if operation.is_automatic {
         ", by the cluster"

@@ -12,12 +12,12 @@ use crate::place::link;
 use crate::view::View;
 use apps::ready::{Field, Filled, Kind, Ready};
 use apps::{Problem, Source, Value, Version};
-use maud::{Markup, Render as _, html};
+use maud::{Html, ToHtml as _, html};
 use model::{Availability, NodeState};
 
 pub(super) const ABOVE: Option<(&str, &str)> = Some(("#/add", "Add an app"));
 
-pub(super) fn place(view: &View<'_>, apps: &[App<'_>], rest: &[&str]) -> Option<Markup> {
+pub(super) fn place(view: &View<'_>, apps: &[App<'_>], rest: &[&str]) -> Option<Html> {
     Some(match rest {
         [] => start(view, apps, Search::default()),
         ["search", search @ ..] => start(view, apps, Search::parse(search)?),
@@ -33,7 +33,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], rest: &[&str]) -> Option<
     })
 }
 
-fn start(view: &View<'_>, apps: &[App<'_>], search: Search<'_>) -> Markup {
+fn start(view: &View<'_>, apps: &[App<'_>], search: Search<'_>) -> Html {
     let other_ways = html! {
         div.buttons {
             a.button href="#/add/stores" { "Stores" }
@@ -50,7 +50,7 @@ fn start(view: &View<'_>, apps: &[App<'_>], search: Search<'_>) -> Markup {
 }
 
 /// Apps whose files the cluster still has.
-fn removed(view: &View<'_>) -> Markup {
+fn removed(view: &View<'_>) -> Html {
     let names: Vec<String> = view.get(Query::Removed).unwrap_or_default();
     let means = "The cluster deletes the app's file and passwords. A database in its volumes may need those passwords.";
     let list = html! {
@@ -66,7 +66,7 @@ fn removed(view: &View<'_>) -> Markup {
     html! { @if !names.is_empty() { (parts::section("removed", "Removed apps that you can start again", list)) } }
 }
 
-fn image() -> Markup {
+fn image() -> Html {
     let fields = html! {
         (input("Image", "image").example("nginx:1.27").required())
         (input("Name", "name").example("automatic"))
@@ -79,7 +79,7 @@ fn image() -> Markup {
     html! { (head("From an image", ABOVE, html! {})) (Target("/start", &[]).fields("image", fields, ("start", "Start"))) }
 }
 
-fn details(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
+fn details(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Html {
     let has_docs = ["https://", "http://"]
         .into_iter()
         .any(|scheme| ready.docs.starts_with(scheme));
@@ -108,7 +108,7 @@ fn details(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
     }
 }
 
-fn questions(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
+fn questions(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Html {
     let installed = |name: &str| apps.iter().find(|app| app.name == name);
     let versions = view.get::<Vec<Version>>(Query::Versions(ready.name.clone()));
     // The form is never redrawn, so it waits for the disks, which decide the proposed board.
@@ -148,7 +148,7 @@ fn questions(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
 }
 
 /// `last`: the answers of the previous installation. `home`: the board on which the app runs.
-fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<&str>) -> Markup {
+fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<&str>) -> Html {
     let previous = last.and_then(|source| source.variables.get(&field.name));
     let known = match previous {
         Some(Value::Plain(text)) => Some(text.as_str()),
@@ -199,20 +199,20 @@ fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<
             .kind("password")
             .hint("Enter the password that the app has now.")
             .required()
-            .render(),
+            .to_html(),
         Kind::Password if previous.is_some() => text
             .kind("password")
             .hint("Leave it empty to keep the password.")
-            .render(),
+            .to_html(),
         Kind::Password => text
             .kind("password")
             .hint("At least 8 characters. Leave it empty to get one.")
-            .render(),
+            .to_html(),
         Kind::Token if previous.is_some() => text
             .kind("password")
             .hint("Leave it empty to keep the token.")
-            .render(),
-        Kind::Token => text.kind("password").required().render(),
+            .to_html(),
+        Kind::Token => text.kind("password").required().to_html(),
         Kind::FloatingAddress => {
             let current = view
                 .state
@@ -221,7 +221,7 @@ fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<
                 .and_then(|status| Some(status.address?.to_string()));
             text.value(current.as_deref().unwrap_or(value))
                 .required()
-                .render()
+                .to_html()
         }
         Kind::Stick => {
             let plugged = view.state.nodes.iter().flat_map(|node| {
@@ -254,11 +254,11 @@ fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<
         Kind::Setting if previous.is_some() && known.is_none() => text
             .kind("password")
             .hint("Leave it empty to keep the secret.")
-            .render(),
-        Kind::Setting if apps::is_secret_name(&field.name) => text.kind("password").render(),
-        Kind::Zone => text.value(known.unwrap_or(view.zone)).render(),
-        Kind::Port => text.kind("number").value(value).render(),
-        _ => text.value(value).render(),
+            .to_html(),
+        Kind::Setting if apps::is_secret_name(&field.name) => text.kind("password").to_html(),
+        Kind::Zone => text.value(known.unwrap_or(view.zone)).to_html(),
+        Kind::Port => text.kind("number").value(value).to_html(),
+        _ => text.value(value).to_html(),
     }
 }
 
@@ -280,7 +280,7 @@ fn equipment(node: &model::Node, disks: &[model::DataDisk]) -> String {
 }
 
 /// The result of an installation. The passwords cannot be read again.
-pub(crate) fn installed(ready: &Ready, filled: &Filled, host: &str, problems: &[Problem]) -> Markup {
+pub(crate) fn installed(ready: &Ready, filled: &Filled, host: &str, problems: &[Problem]) -> Html {
     html! {
         div.card data-done {
             h2 { (ready.title) " is installed" }

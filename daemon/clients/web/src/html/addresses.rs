@@ -4,13 +4,13 @@ use super::forms::{Target, input, select};
 use super::parts::{self, fact, fold, section, with_commands};
 use crate::addresses::{certificate_state, url};
 use crate::view::{View, unavailable};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::FloatingStatus;
 use model::https::{HttpsStatus, RouteStatus};
 
 const HTTPS: Target<'_> = Target("/act/https", &[]);
 
-pub(super) fn tab(view: &View<'_>) -> Markup {
+pub(super) fn tab(view: &View<'_>) -> Html {
     let address = match &view.state.floating {
         Some(status) => html! { div.card { (floating(status)) @if view.is_admin() { (forms(status)) } } },
         None => unavailable("This board does not report the floating address."),
@@ -28,7 +28,7 @@ pub(super) fn tab(view: &View<'_>) -> Markup {
     }
 }
 
-fn floating(status: &FloatingStatus) -> Markup {
+fn floating(status: &FloatingStatus) -> Html {
     html! {
         div #floating {
             @if status.setting.is_none() {
@@ -48,7 +48,7 @@ fn floating(status: &FloatingStatus) -> Markup {
     }
 }
 
-fn forms(status: &FloatingStatus) -> Markup {
+fn forms(status: &FloatingStatus) -> Html {
     let is_leased = status.setting.as_deref() == Some("dhcp");
     let fixed = status
         .setting
@@ -68,7 +68,7 @@ fn forms(status: &FloatingStatus) -> Markup {
     }
 }
 
-fn routes(view: &View<'_>, https: &HttpsStatus) -> Markup {
+fn routes(view: &View<'_>, https: &HttpsStatus) -> Html {
     html! {
         @for problem in https.paused.iter().chain(&https.account_error) { p.note { (with_commands(problem)) } }
         @if https.routes.is_empty() {
@@ -79,7 +79,7 @@ fn routes(view: &View<'_>, https: &HttpsStatus) -> Markup {
     }
 }
 
-fn route(view: &View<'_>, route: &RouteStatus) -> Markup {
+fn route(view: &View<'_>, route: &RouteStatus) -> Html {
     let certificate = &route.certificate;
     let (level, text) = certificate_state(certificate, view.now);
     html! {
@@ -102,7 +102,7 @@ fn route(view: &View<'_>, route: &RouteStatus) -> Markup {
     }
 }
 
-fn acme(https: &HttpsStatus) -> Markup {
+fn acme(https: &HttpsStatus) -> Html {
     let email = input("Your mail address, if you like", "email").kind("email");
     let terms =
         html! { p.quiet { "This accepts the terms of Let's Encrypt, and replaces earlier settings." } };

@@ -4,12 +4,12 @@ use super::forms::{Target, input};
 use super::parts::{fold, joined, section};
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::alert::{AlertStatus, DeliveryFailure, PING};
 
 const TO: &str = "/act/alerts";
 
-pub(super) fn tab(view: &View<'_>) -> Markup {
+pub(super) fn tab(view: &View<'_>) -> Html {
     let targets = match view.call(api::alerts()) {
         Ok(status) => targets(view, &status),
         Err(note) => note,
@@ -20,7 +20,7 @@ pub(super) fn tab(view: &View<'_>) -> Markup {
     }
 }
 
-fn targets(view: &View<'_>, status: &AlertStatus) -> Markup {
+fn targets(view: &View<'_>, status: &AlertStatus) -> Html {
     let row = |name: &str, about: &str, failure: Option<&DeliveryFailure>| {
         html! {
             li.row {
@@ -46,8 +46,8 @@ fn targets(view: &View<'_>, status: &AlertStatus) -> Markup {
     }
 }
 
-fn forms() -> Markup {
-    let form = |kind: &str, summary: &str, fields: Markup| {
+fn forms() -> Html {
+    let form = |kind: &str, summary: &str, fields: Html| {
         let fields = html! { (fields) @if kind != PING { (input("Name", "name").value(kind).required()) } };
         let hidden: &[(&str, &str)] = if kind == PING { &[("name", PING)] } else { &[] };
         fold(

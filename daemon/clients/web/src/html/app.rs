@@ -7,11 +7,11 @@ use crate::app::{App, Object};
 use crate::place::link;
 use crate::tasks;
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::usage_history::Period;
 
 /// `app` is none for an app that was removed, whose file may be kept.
-pub(super) fn place(view: &View<'_>, app: Option<&App<'_>>, name: &str, rest: &[&str]) -> Option<Markup> {
+pub(super) fn place(view: &View<'_>, app: Option<&App<'_>>, name: &str, rest: &[&str]) -> Option<Html> {
     let above = Some(("#/apps", "Apps"));
     let Some(app) = app else {
         let has_file = rest == ["file"] && view.may_deploy();
@@ -65,7 +65,7 @@ pub(super) fn place(view: &View<'_>, app: Option<&App<'_>>, name: &str, rest: &[
     })
 }
 
-fn overview(view: &View<'_>, app: &App<'_>) -> Markup {
+fn overview(view: &View<'_>, app: &App<'_>) -> Html {
     let used = usage::current(view);
     let is_own = |condition: &model::Condition| {
         let mut rows = app.members.iter().map(|member| &member.row);
@@ -95,20 +95,23 @@ fn overview(view: &View<'_>, app: &App<'_>) -> Markup {
 }
 
 /// An update of one service takes the whole app along.
-fn updates(view: &View<'_>, app: &App<'_>) -> Markup {
+fn updates(view: &View<'_>, app: &App<'_>) -> Html {
     let services = app.members.iter().filter_map(|member| match member.object {
         Object::Service(service) => Some(service),
         Object::Container(_) => None,
     });
-    let mut offers = services.clone().map(|service| member::update(view, service));
+    let mut offers = services
+        .clone()
+        .map(|service| member::update(view, service).into_string());
     let check = || {
         Target("/act/app", &[("name", app.name)])
             .buttons("check-updates", &[("check-updates", "Check for updates")])
     };
-    html! { @if services.count() > 0 { (offers.find(|offer| !offer.0.is_empty()).unwrap_or_else(check)) } }
+    let offer = offers.find(|offer| !offer.is_empty());
+    html! { @if services.count() > 0 { (offer.map_or_else(check, Html::from_already_escaped)) } }
 }
 
-fn settings(view: &View<'_>, app: &App<'_>) -> Markup {
+fn settings(view: &View<'_>, app: &App<'_>) -> Html {
     let means =
         "Its services stop now, and its networks are removed. Its volumes stay, with all their files.";
     let status = view
@@ -139,7 +142,7 @@ fn settings(view: &View<'_>, app: &App<'_>) -> Markup {
 }
 
 /// The log of the member with this ID; by default that of a member that fails.
-fn log(view: &View<'_>, app: &App<'_>, id: Option<&str>) -> Option<Markup> {
+fn log(view: &View<'_>, app: &App<'_>, id: Option<&str>) -> Option<Html> {
     let mut members = app.members.iter();
     let chosen = members.find(|member| id.map_or(member.row.remedy.is_some(), |id| member.row.id == id));
     let chosen = chosen.or(app.members.first())?;
@@ -164,7 +167,7 @@ fn log(view: &View<'_>, app: &App<'_>, id: Option<&str>) -> Option<Markup> {
 }
 
 /// The log of the object at `path` in the API. `boards`: JSON with the names to show for nodes' IDs.
-pub(super) fn log_of(id: &str, path: &str, name: &str, boards: &str) -> Markup {
+pub(super) fn log_of(id: &str, path: &str, name: &str, boards: &str) -> Html {
     html! {
         div.log id={ "log-" (id) } data-log={ "/logs" (path) } data-name=(name) data-boards=(boards) data-own {
             div.line {
@@ -177,7 +180,7 @@ pub(super) fn log_of(id: &str, path: &str, name: &str, boards: &str) -> Markup {
     }
 }
 
-fn shell(view: &View<'_>, app: &App<'_>, container: &str) -> Markup {
+fn shell(view: &View<'_>, app: &App<'_>, container: &str) -> Html {
     let of_member = |member: &crate::app::Member<'_>| {
         let row = &member.row;
         let mut tasks = tasks::of_service(view.state, &row.id, view.now).0.into_iter();

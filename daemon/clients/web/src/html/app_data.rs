@@ -10,11 +10,11 @@ use crate::names::Names;
 use crate::place::{file_link, link};
 use crate::view::View;
 use management::RestoreNotice;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{BackupPlace, Snapshot, SnapshotTag, is_anonymous_name};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) fn tab(view: &View<'_>, app: &App<'_>) -> Markup {
+pub(super) fn tab(view: &View<'_>, app: &App<'_>) -> Html {
     let mounts = app.members.iter().flat_map(|member| member.object.mounts());
     let volumes: BTreeMap<&str, &str> = mounts.filter(|(source, _)| !source.starts_with('/')).collect();
     let list = html! {
@@ -38,7 +38,7 @@ pub(super) fn tab(view: &View<'_>, app: &App<'_>) -> Markup {
     html! { (section("volumes", "Files", list)) (section("restore", "Backups", restoring(view, app.name, &saved))) }
 }
 
-fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
+fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Html {
     let mut moments = BTreeSet::new();
     let complete = saved
         .all
@@ -84,7 +84,7 @@ fn restoring(view: &View<'_>, app: &str, saved: &VolumeBackups) -> Markup {
 pub(crate) const SPARED: &str = "spare:";
 
 /// The question if files go, or the chosen backup is from after a loss of files. `act` is the action that agrees.
-pub(crate) fn loss_question(names: &Names, notices: &[RestoreNotice], act: &str) -> Markup {
+pub(crate) fn loss_question(names: &Names, notices: &[RestoreNotice], act: &str) -> Html {
     html! {
         div.fields data-plan {
             (super::undo::outlook(names, notices))
@@ -94,7 +94,7 @@ pub(crate) fn loss_question(names: &Names, notices: &[RestoreNotice], act: &str)
 }
 
 /// The question if the chosen backup restores only some of the app's volumes. `act` is the form's action that agrees.
-pub(crate) fn question(names: &Names, plan: &management::RestorePlan, act: &str) -> Markup {
+pub(crate) fn question(names: &Names, plan: &management::RestorePlan, act: &str) -> Html {
     html! {
         div.fields data-plan {
             p.note { "This backup restores only a part of an app, whose volumes may not match afterwards." }

@@ -7,7 +7,7 @@ use crate::app_settings::{Setting, variables};
 use crate::port_notes::reach_label;
 use crate::view::View;
 use management::GitLink;
-use maud::{Markup, Render as _, html};
+use maud::{Html, ToHtml as _, html};
 use model::{Service, ServiceSpec};
 
 const SIGN_IN: [(&str, &str); 3] = [
@@ -22,7 +22,7 @@ const UPDATES: [(&str, &str); 3] = [
 ];
 
 /// Empty for an app that has only containers.
-pub(super) fn form(view: &View<'_>, app: &App<'_>, followed: Option<&GitLink>) -> Markup {
+pub(super) fn form(view: &View<'_>, app: &App<'_>, followed: Option<&GitLink>) -> Html {
     let services = app.members.iter().filter_map(|member| match member.object {
         Object::Service(service) => Some(service),
         Object::Container(_) => None,
@@ -47,7 +47,7 @@ pub(super) fn form(view: &View<'_>, app: &App<'_>, followed: Option<&GitLink>) -
     Target("/act/app", &[("name", app.name)]).form("app-settings", "tracked", content)
 }
 
-fn card(view: &View<'_>, service: &Service) -> Markup {
+fn card(view: &View<'_>, service: &Service) -> Html {
     let spec = &service.spec;
     let is_shown = |setting: &Setting| match setting {
         Setting::Reach => view.is_admin(),
@@ -72,7 +72,7 @@ fn card(view: &View<'_>, service: &Service) -> Markup {
     }
 }
 
-fn field(spec: &ServiceSpec, setting: Setting) -> Markup {
+fn field(spec: &ServiceSpec, setting: Setting) -> Html {
     let (name, value) = (setting.field(&spec.name), setting.value(spec));
     let text = |label: &'static str| input(label, &name).value(&value);
     let control = match setting {
@@ -81,7 +81,7 @@ fn field(spec: &ServiceSpec, setting: Setting) -> Markup {
             .hint(
                 "A name for the app's web page, with HTTPS. Add the port if it is not 80: photos.local:2283",
             )
-            .render(),
+            .to_html(),
         Setting::SignIn => choice(
             "Ask for the password for apps at this address",
             &name,
@@ -89,22 +89,22 @@ fn field(spec: &ServiceSpec, setting: Setting) -> Markup {
             &value,
         ),
         Setting::Reach => check_box(&reach_label(spec), &name, !value.is_empty()),
-        Setting::Image => text("Image").required().render(),
+        Setting::Image => text("Image").required().to_html(),
         Setting::Updates => choice("When there is a newer image", &name, &UPDATES, &value),
-        Setting::Replicas => text("Replicas").kind("number").required().render(),
+        Setting::Replicas => text("Replicas").kind("number").required().to_html(),
         Setting::Environment => text("Environment variables, one per line")
             .kind("lines")
             .example("TZ=Europe/London")
             .hint("The program restarts if they change.")
-            .render(),
+            .to_html(),
         Setting::Include => text("Shares and folders of the board to include")
             .example("/photos, /scans")
             .hint("Their paths in the app. A restore of the app replaces a folder's files too, but never a share's.")
-            .render(),
+            .to_html(),
         Setting::Exclude => text("Paths to leave out")
             .example("/data/cache/*")
             .hint("A restore leaves these files as they are. They are lost with their disk.")
-            .render(),
+            .to_html(),
     };
     let needs_route = matches!(setting, Setting::SignIn | Setting::Reach) && value.is_empty();
     // With an ID, a redraw never gives typed text to another field.
@@ -112,7 +112,7 @@ fn field(spec: &ServiceSpec, setting: Setting) -> Markup {
 }
 
 /// A choice that also offers the present value, which a file may have set.
-fn choice(label: &str, name: &str, usual: &[(&str, &str)], value: &str) -> Markup {
+fn choice(label: &str, name: &str, usual: &[(&str, &str)], value: &str) -> Html {
     let mut options: Vec<(&str, &str)> = usual.to_vec();
     if usual.iter().all(|(known, _)| *known != value) {
         options.push((value, value));
@@ -121,7 +121,7 @@ fn choice(label: &str, name: &str, usual: &[(&str, &str)], value: &str) -> Marku
 }
 
 /// The reply to a refused form: the names of fields, each with its mistake.
-pub(crate) fn mistakes(all: &[(String, String)]) -> Markup {
+pub(crate) fn mistakes(all: &[(String, String)]) -> Html {
     html! {
         @for (field, text) in all { p.note.bad data-field=(field) data-said { (text) } }
         p.note data-plan { "Nothing was saved." }

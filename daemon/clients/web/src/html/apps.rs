@@ -7,7 +7,7 @@ use crate::place::link;
 use crate::view::View;
 use apps::ready;
 use management::{AppStatus, ClusterUsage, api};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Condition, ConditionKind};
 
 /// The ready apps that an empty cluster offers.
@@ -22,7 +22,7 @@ const SUGGESTED: [&str; 6] = [
 /// From so many apps on, the place has a search.
 const MANY: usize = 7;
 
-pub(super) fn list(view: &View<'_>, apps: &[App<'_>]) -> Markup {
+pub(super) fn list(view: &View<'_>, apps: &[App<'_>]) -> Html {
     if view.state.silence.is_some() {
         // The board's other conditions only repeat that there is no leader.
         let is_shown = |condition: &Condition| condition.is_warning() && condition.remedy.is_some();
@@ -73,7 +73,7 @@ pub(super) fn list(view: &View<'_>, apps: &[App<'_>]) -> Markup {
     }
 }
 
-fn suggestions(view: &View<'_>) -> Markup {
+fn suggestions(view: &View<'_>) -> Html {
     let cards = html! { ul.cards.ready { @for ready in SUGGESTED.into_iter().filter_map(ready::find) { (catalog::card(&ready.listing(), false)) } } };
     match view.may_deploy() {
         true => parts::section("suggested", "No apps yet. Start with one of these", cards),
@@ -81,7 +81,7 @@ fn suggestions(view: &View<'_>) -> Markup {
     }
 }
 
-fn tile(view: &View<'_>, app: &App<'_>, status: Option<&AppStatus>, used: &ClusterUsage) -> Markup {
+fn tile(view: &View<'_>, app: &App<'_>, status: Option<&AppStatus>, used: &ClusterUsage) -> Html {
     let (level, state) = app.state();
     let title = view.title(app.name);
     let noted = app.members.iter().filter(|member| !member.row.notes.is_empty());
@@ -118,16 +118,16 @@ fn data_warnings(status: &AppStatus) -> Vec<&'static str> {
 }
 
 /// The link to an app's own page, if it has one and runs.
-pub(super) fn open(view: &View<'_>, app: &App<'_>) -> Markup {
+pub(super) fn open(view: &View<'_>, app: &App<'_>) -> Html {
     html! { @if let Some(url) = app.url() { (open_link(view.title(app.name), url)) } }
 }
 
-pub(super) fn open_link(title: &str, url: &str) -> Markup {
+pub(super) fn open_link(title: &str, url: &str) -> Html {
     html! { a.button.open href=(url) target="_blank" rel="noreferrer" aria-label={ "Open " (title) } { "Open" } }
 }
 
 /// What a safe cluster needs; none once it has all of it.
-fn precautions(view: &View<'_>) -> Option<Markup> {
+fn precautions(view: &View<'_>) -> Option<Html> {
     if !view.is_admin() {
         return None;
     }

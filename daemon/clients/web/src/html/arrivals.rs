@@ -5,10 +5,10 @@ use super::parts::{joined, section};
 use crate::view::View;
 use management::adoption::{Arrival, Proof, READING_THE_CODE};
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Nothing while no board asks.
-pub(super) fn panel(view: &View<'_>) -> Markup {
+pub(super) fn panel(view: &View<'_>) -> Html {
     let arrivals = view.call(api::arrivals()).unwrap_or_default();
     let adopters: Vec<&str> = arrivals.adopters.iter().map(String::as_str).collect();
     let title = if arrivals.boards.len() == 1 {
@@ -29,7 +29,7 @@ pub(super) fn panel(view: &View<'_>) -> Markup {
     }
 }
 
-fn card(view: &View<'_>, arrival: &Arrival) -> Markup {
+fn card(view: &View<'_>, arrival: &Arrival) -> Html {
     let about = match arrival.proof {
         Proof::Password => {
             "Its card was written with Raspberry Pi Imager, and has started a cluster of its own, which is unused."
@@ -45,7 +45,7 @@ fn card(view: &View<'_>, arrival: &Arrival) -> Markup {
     }
 }
 
-fn form(view: &View<'_>, arrival: &Arrival) -> Markup {
+fn form(view: &View<'_>, arrival: &Arrival) -> Html {
     let target = Target("/act/boards", &[("arrival", &arrival.id)]);
     let members: Vec<&str> = view
         .state

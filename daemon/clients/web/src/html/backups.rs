@@ -11,7 +11,7 @@ use crate::lookups::Query;
 use crate::place::link;
 use crate::view::View;
 use management::places::PlaceStatus;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::settings::backup::{REPOSITORY, SCHEDULE, daily};
 use model::{BackupPlace, ConditionKind, Keep, Labels, Secret, SubjectKind};
 use std::collections::BTreeMap;
@@ -30,7 +30,7 @@ pub(super) fn settings(secrets: &[Secret]) -> Option<&Labels> {
     Some(secret.spec.labels.as_ref().unwrap_or(&NONE))
 }
 
-pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
+pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Html> {
     Some(match rest {
         [] => html! {
             (head("Backups", None, html! {}))
@@ -65,7 +65,7 @@ pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
     })
 }
 
-fn overview(view: &View<'_>, labels: &Labels) -> Markup {
+fn overview(view: &View<'_>, labels: &Labels) -> Html {
     let (cron, keep) = (SCHEDULE.get(labels), Keep::of(labels));
     let (daily, kept) = (cron.as_deref().and_then(daily), Keep::in_words(keep));
     let offered = keep.unwrap_or(Keep::DEFAULT);
@@ -122,12 +122,12 @@ fn overview(view: &View<'_>, labels: &Labels) -> Markup {
     }
 }
 
-fn snapshots(view: &View<'_>) -> Result<Vec<Snapshot>, Markup> {
+fn snapshots(view: &View<'_>) -> Result<Vec<Snapshot>, Html> {
     snapshots_at(view, BackupPlace::First)
 }
 
 /// All snapshots of a place, the newest first.
-pub(super) fn snapshots_at(view: &View<'_>, place: BackupPlace) -> Result<Vec<Snapshot>, Markup> {
+pub(super) fn snapshots_at(view: &View<'_>, place: BackupPlace) -> Result<Vec<Snapshot>, Html> {
     let ended = view
         .state
         .operations
@@ -142,7 +142,7 @@ pub(super) fn snapshots_at(view: &View<'_>, place: BackupPlace) -> Result<Vec<Sn
 }
 
 /// The same, and none while backups are not set up.
-pub(super) fn all_snapshots(view: &View<'_>) -> Result<Vec<Snapshot>, Markup> {
+pub(super) fn all_snapshots(view: &View<'_>) -> Result<Vec<Snapshot>, Html> {
     match settings(&view.secrets()?) {
         Some(_) => snapshots(view),
         None => Ok(Vec::new()),
@@ -150,7 +150,7 @@ pub(super) fn all_snapshots(view: &View<'_>) -> Result<Vec<Snapshot>, Markup> {
 }
 
 /// The field that chooses among a volume's backups; none if it has no backup.
-pub(super) fn choice(view: &View<'_>, volume: &str) -> Option<Markup> {
+pub(super) fn choice(view: &View<'_>, volume: &str) -> Option<Html> {
     let mut all = all_snapshots(view).ok()?;
     all.retain(|one| one.volume() == Some(volume) && !one.twin);
     let times: Vec<String> = all
@@ -173,7 +173,7 @@ pub(super) fn time(view: &View<'_>, snapshot: &Snapshot) -> String {
 }
 
 /// The files that backups leave out, of one app or of all.
-pub(super) fn unsaved(view: &View<'_>, app: Option<&str>) -> Markup {
+pub(super) fn unsaved(view: &View<'_>, app: Option<&str>) -> Html {
     let statuses = view.call(management::api::apps(None)).unwrap_or_default();
     let shown = statuses
         .iter()
@@ -187,7 +187,7 @@ pub(super) fn unsaved(view: &View<'_>, app: Option<&str>) -> Markup {
     }
 }
 
-fn saved(view: &View<'_>) -> Markup {
+fn saved(view: &View<'_>) -> Html {
     let all = match snapshots(view) {
         Ok(all) => all,
         Err(note) => return note,
@@ -220,7 +220,7 @@ fn saved(view: &View<'_>) -> Markup {
 }
 
 /// `rest`: the ID of a snapshot, and the path of a folder in it. By default, the newest snapshot.
-fn volume(view: &View<'_>, name: &str, rest: &[&str]) -> Markup {
+fn volume(view: &View<'_>, name: &str, rest: &[&str]) -> Html {
     let VolumeBackups { all, notes } = VolumeBackups::of(view, name);
     let chosen = all
         .iter()
@@ -252,7 +252,7 @@ fn volume(view: &View<'_>, name: &str, rest: &[&str]) -> Markup {
     }
 }
 
-fn restore(view: &View<'_>, name: &str, (place, snapshot): &(BackupPlace, Snapshot)) -> Markup {
+fn restore(view: &View<'_>, name: &str, (place, snapshot): &(BackupPlace, Snapshot)) -> Html {
     let chosen = snapshot_field(*place, &snapshot.id);
     let hidden = [("volume", name), ("snapshot", chosen.as_str())];
     let target = Target(TO, &hidden);

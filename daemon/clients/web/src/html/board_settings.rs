@@ -5,7 +5,7 @@ use super::parts::{fold, head, section};
 use crate::place::link;
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Node;
 use model::board_settings::{BoardListing, SettingName, SettingRow, SettingsListing};
 
@@ -29,7 +29,7 @@ fn title(name: SettingName) -> &'static str {
 }
 
 /// The place for one board, or for all.
-pub(super) fn place(view: &View<'_>, node: Option<&Node>) -> Markup {
+pub(super) fn place(view: &View<'_>, node: Option<&Node>) -> Html {
     let back = node.map(|node| {
         (
             link(&["boards", node.id.as_str()]),
@@ -51,7 +51,7 @@ pub(super) fn place(view: &View<'_>, node: Option<&Node>) -> Markup {
     }
 }
 
-fn content(view: &View<'_>, listing: &SettingsListing, node: Option<&Node>) -> Markup {
+fn content(view: &View<'_>, listing: &SettingsListing, node: Option<&Node>) -> Html {
     let is_shown = |board: &&BoardListing| node.is_none_or(|node| node.id == board.node);
     let boards = Vec::from_iter(listing.boards.iter().filter(is_shown));
     let stored = match node {
@@ -76,7 +76,7 @@ fn content(view: &View<'_>, listing: &SettingsListing, node: Option<&Node>) -> M
     }
 }
 
-fn in_effect(board: &BoardListing) -> Markup {
+fn in_effect(board: &BoardListing) -> Html {
     html! {
         div.card id={ "settings-" (board.node) } {
             h3 { a href=(link(&["boards", board.node.as_str(), "settings"])) { (board.name) } }
@@ -106,7 +106,7 @@ impl Forms<'_> {
         row.map(|row| row.value.as_str())
     }
 
-    fn keys(&self, boards: &[&BoardListing]) -> Markup {
+    fn keys(&self, boards: &[&BoardListing]) -> Html {
         let rows = boards
             .iter()
             .flat_map(|board| &board.in_effect)
@@ -153,7 +153,7 @@ impl Forms<'_> {
         }
     }
 
-    fn tried(&self, boards: &[&BoardListing]) -> Markup {
+    fn tried(&self, boards: &[&BoardListing]) -> Html {
         let console = self.value(SettingName::SerialConsole).unwrap_or("on");
         let states = [("on", "On"), ("off", "Off: a HAT can use the port")];
         html! {
@@ -170,7 +170,7 @@ impl Forms<'_> {
         }
     }
 
-    fn list(&self, name: SettingName, example: &str, hint: &str) -> Markup {
+    fn list(&self, name: SettingName, example: &str, hint: &str) -> Html {
         let value = self
             .value(name)
             .filter(|value| *value != "none")
@@ -185,7 +185,7 @@ impl Forms<'_> {
     }
 
     /// A setting's form, folded below its value.
-    fn setting(&self, name: SettingName, fields: Markup) -> Markup {
+    fn setting(&self, name: SettingName, fields: Html) -> Html {
         let (absent, unset) = match self.node.is_empty() {
             true if name == SettingName::Wifi => ("as on the cards", "Leave it to the cards"),
             true => ("not set", "Remove the setting"),
@@ -208,7 +208,7 @@ impl Forms<'_> {
     }
 }
 
-fn wifi() -> Markup {
+fn wifi() -> Html {
     html! {
         (input("Network", "ssid"))
         (input("Its password", "passphrase").kind("password").hint("Leave it empty for an open network."))
@@ -218,7 +218,7 @@ fn wifi() -> Markup {
     }
 }
 
-fn address() -> Markup {
+fn address() -> Html {
     html! {
         (input("Address", "value").example("192.168.1.10/24").hint("Outside the range of your router's DHCP. Leave it empty for DHCP."))
         (input("Router", "gateway").example("192.168.1.1"))

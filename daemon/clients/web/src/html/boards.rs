@@ -11,7 +11,7 @@ use crate::order;
 use crate::place::link;
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::settings::TIME_ZONE;
 use model::usage_history::{Period, SeriesKind};
 use model::{Availability, Node, NodeState, Notice, SubjectKind, TakeoverStatus};
@@ -36,7 +36,7 @@ pub(super) fn all(state: &ClusterState) -> Vec<Board> {
     boards
 }
 
-pub(super) fn place(view: &View<'_>, apps: &[App<'_>], rest: &[&str]) -> Option<Markup> {
+pub(super) fn place(view: &View<'_>, apps: &[App<'_>], rest: &[&str]) -> Option<Html> {
     let node = |id: &str| view.state.nodes.iter().find(|node| node.id.as_str() == id);
     Some(match rest {
         [] => list(view, apps, Period::Day),
@@ -57,7 +57,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], rest: &[&str]) -> Option<
     })
 }
 
-fn list(view: &View<'_>, apps: &[App<'_>], period: Period) -> Markup {
+fn list(view: &View<'_>, apps: &[App<'_>], period: Period) -> Html {
     let history = view
         .state
         .silence
@@ -109,7 +109,7 @@ fn list(view: &View<'_>, apps: &[App<'_>], period: Period) -> Markup {
     }
 }
 
-fn of_all_boards(view: &View<'_>) -> Markup {
+fn of_all_boards(view: &View<'_>) -> Html {
     const OFF: &str =
         "All apps stop, and the boards switch off together. They start again when you reconnect their power.";
     let target = Target("/act/boards", &[]);
@@ -123,7 +123,7 @@ fn of_all_boards(view: &View<'_>) -> Markup {
     }
 }
 
-fn time_zone(view: &View<'_>, target: Target<'_>) -> Result<Markup, Markup> {
+fn time_zone(view: &View<'_>, target: Target<'_>) -> Result<Html, Html> {
     let cluster: model::Cluster = view.get(Query::api("/swarm"))?;
     let set = TIME_ZONE.get(&cluster.spec).map(|zone| zone.to_string());
     let zone = input("Time zone", "zone")
@@ -134,7 +134,7 @@ fn time_zone(view: &View<'_>, target: Target<'_>) -> Result<Markup, Markup> {
     Ok(fold("time-zone", &summary, form))
 }
 
-fn gauges(gauges: &[Gauge]) -> Markup {
+fn gauges(gauges: &[Gauge]) -> Html {
     html! {
         @if !gauges.is_empty() {
             dl.gauges { @for gauge in gauges { div { dt { (gauge.name) } dd { (gauge.value.round()) " " (gauge.unit) (meter(gauge)) } } } }
@@ -142,11 +142,11 @@ fn gauges(gauges: &[Gauge]) -> Markup {
     }
 }
 
-pub(super) fn meter(gauge: &Gauge) -> Markup {
+pub(super) fn meter(gauge: &Gauge) -> Html {
     html! { meter aria-hidden="true" min="0" max=(gauge.most) low=(gauge.high) high=(gauge.too_high) optimum="0" value=(gauge.value.round()) {} }
 }
 
-fn board(view: &View<'_>, apps: &[App<'_>], node: &Node, period: Period) -> Markup {
+fn board(view: &View<'_>, apps: &[App<'_>], node: &Node, period: Period) -> Html {
     let report = view.state.reports.get(&node.id);
     let board = Board::of_node(node, report, &view.state.conditions);
     let here = apps
@@ -191,7 +191,7 @@ fn board(view: &View<'_>, apps: &[App<'_>], node: &Node, period: Period) -> Mark
     }
 }
 
-fn actions(view: &View<'_>, node: &Node, board: &Board) -> Markup {
+fn actions(view: &View<'_>, node: &Node, board: &Board) -> Html {
     let is_lost = node.status.state == NodeState::Down && board.level == Level::Bad;
     let to = format!("/act/nodes/{}", node.id);
     let target = Target(&to, &[]);
@@ -225,7 +225,7 @@ fn actions(view: &View<'_>, node: &Node, board: &Board) -> Markup {
     }
 }
 
-fn wifi() -> Markup {
+fn wifi() -> Html {
     html! {
         p { "This goes onto the card untried, as for a network that is not here yet. The board joins it at its next restart. If it has no cable and the password is wrong, correct bramble.toml on its card." }
         (input("Network", "ssid").required())
@@ -234,7 +234,7 @@ fn wifi() -> Markup {
     }
 }
 
-fn takeover(view: &View<'_>) -> Markup {
+fn takeover(view: &View<'_>) -> Html {
     html! {
         (head("Take over", ABOVE, html! {}))
         @match view.call(api::takeover_status()) {

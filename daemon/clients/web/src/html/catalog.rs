@@ -9,7 +9,7 @@ use crate::view::View;
 use apps::ready::{self, Ready};
 use management::catalog::{CatalogPage, Listing, OWN_STORE};
 use management::{AppStatus, api};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The segment of an address that stands for all stores. No store can have this name.
 const ALL_STORES: &str = "_";
@@ -64,7 +64,7 @@ pub(super) fn origin(status: &AppStatus) -> Option<&str> {
     status.app.deployed.as_ref()?.origin.as_deref()
 }
 
-pub(super) fn results(view: &View<'_>, apps: &[App<'_>], search: Search<'_>) -> Markup {
+pub(super) fn results(view: &View<'_>, apps: &[App<'_>], search: Search<'_>) -> Html {
     let query = Query::Catalog(
         search.store.map(str::to_owned),
         search.words.to_owned(),
@@ -103,7 +103,7 @@ pub(super) fn results(view: &View<'_>, apps: &[App<'_>], search: Search<'_>) -> 
     }
 }
 
-fn store_tabs(view: &View<'_>, search: Search<'_>) -> Markup {
+fn store_tabs(view: &View<'_>, search: Search<'_>) -> Html {
     let mut stores = view.call(api::stores()).unwrap_or_default();
     stores.retain(|store| store.name != OWN_STORE);
     let tab = |store: Option<&str>, label: &str| {
@@ -133,7 +133,7 @@ fn heading(app: &Listing) -> String {
     }
 }
 
-fn groups(view: &View<'_>, apps: &[App<'_>], found: &[Listing]) -> Markup {
+fn groups(view: &View<'_>, apps: &[App<'_>], found: &[Listing]) -> Html {
     let statuses = view.call(api::apps(None)).unwrap_or_default();
     // Several stores may have an app of one name.
     let is_installed = |listing: &Listing| {
@@ -151,7 +151,7 @@ fn groups(view: &View<'_>, apps: &[App<'_>], found: &[Listing]) -> Markup {
     }
 }
 
-pub(super) fn card(app: &Listing, is_installed: bool) -> Markup {
+pub(super) fn card(app: &Listing, is_installed: bool) -> Html {
     html! {
         li.card.app {
             (icon::listed(&app.store, &app.name))
@@ -164,7 +164,7 @@ pub(super) fn card(app: &Listing, is_installed: bool) -> Markup {
     }
 }
 
-fn pages(search: Search<'_>, total: usize) -> Markup {
+fn pages(search: Search<'_>, total: usize) -> Html {
     let last = total.saturating_sub(1) / APPS_PER_PAGE;
     let to = |page: usize| {
         Search {

@@ -3,9 +3,9 @@
 use super::forms::{Target, input};
 use super::parts::fold;
 use crate::view::View;
-use maud::Markup;
+use maud::Html;
 
-pub(super) fn form(view: &View<'_>) -> Markup {
+pub(super) fn form(view: &View<'_>) -> Html {
     let own = &view.state.own;
     let current = own.cluster_title.as_deref().or(own.cluster.as_deref());
 

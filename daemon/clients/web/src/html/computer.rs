@@ -9,7 +9,7 @@ use crate::place::link;
 use crate::view::View;
 use crate::whereabouts::{Presence, Whereabouts};
 use management::{AppStatus, BoardFigures, ClusterUsage};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The most boards that are drawn.
 pub(super) const MAX_BOARDS: usize = 12;
@@ -21,7 +21,7 @@ pub(super) fn picture(
     apps: &[App<'_>],
     statuses: &[AppStatus],
     used: &ClusterUsage,
-) -> Markup {
+) -> Html {
     let mut all = boards::all(view.state);
     if all.len() > MAX_BOARDS {
         all.sort_by_key(|board| !board.is_offline());
@@ -60,7 +60,7 @@ pub(super) fn picture(
 }
 
 /// The memory and cores of all boards that report them.
-fn pool(used: &ClusterUsage) -> Markup {
+fn pool(used: &ClusterUsage) -> Html {
     let sum = |figure: fn(BoardFigures) -> u64| {
         used.boards
             .iter()
@@ -83,7 +83,7 @@ fn pool(used: &ClusterUsage) -> Markup {
     }
 }
 
-fn machine(view: &View<'_>, board: &Board, placed: &[Whereabouts<'_>], used: &ClusterUsage) -> Markup {
+fn machine(view: &View<'_>, board: &Board, placed: &[Whereabouts<'_>], used: &ClusterUsage) -> Html {
     let mut here: Vec<(&str, Presence)> = placed
         .iter()
         .filter_map(|one| Some((one.app, one.on(board)?)))
@@ -122,7 +122,7 @@ fn machine(view: &View<'_>, board: &Board, placed: &[Whereabouts<'_>], used: &Cl
 }
 
 /// The progress of an app's move.
-fn transit(view: &View<'_>, placed: &Whereabouts<'_>, all: &[Board]) -> Option<Markup> {
+fn transit(view: &View<'_>, placed: &Whereabouts<'_>, all: &[Board]) -> Option<Html> {
     let (operation, to) = placed.transit?;
     let board = all.iter().find(|board| board.id == to)?;
     let part = view

@@ -7,7 +7,7 @@ use crate::conditions::level;
 use crate::place::escape;
 use crate::rows::lasting;
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Condition, ConditionKind, Notice, RemedyAction, SubjectKind};
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ pub(super) fn section(
     id: &str,
     has_steps: bool,
     is_shown: &dyn Fn(&Condition) -> bool,
-) -> Markup {
+) -> Html {
     let mut all: Vec<&Condition> = view
         .state
         .conditions
@@ -64,7 +64,7 @@ pub(super) fn section(
     html! { @if !all.is_empty() { (parts::section(id, title, list)) } }
 }
 
-fn heading(view: &View<'_>, condition: &Condition, text: &str, before_time: &str) -> Markup {
+fn heading(view: &View<'_>, condition: &Condition, text: &str, before_time: &str) -> Html {
     html! {
         h3 class={ "state " (level(condition).class()) } {
             (text)
@@ -74,15 +74,15 @@ fn heading(view: &View<'_>, condition: &Condition, text: &str, before_time: &str
 }
 
 /// The message and the advice as the command prints them.
-fn details(condition: &Condition) -> Markup {
+fn details(condition: &Condition) -> Html {
     html! { details.quiet { summary { "Details" } p { (with_commands(&condition.text())) } } }
 }
 
-pub(super) fn manual_link(kind: ConditionKind) -> Markup {
+pub(super) fn manual_link(kind: ConditionKind) -> Html {
     html! { p.quiet { a href=(crate::manual::remedy(kind)) target="manual" { "Help in the manual" } } }
 }
 
-fn lost_entry(view: &View<'_>, lost: &Lost<'_>, has_steps: bool) -> Markup {
+fn lost_entry(view: &View<'_>, lost: &Lost<'_>, has_steps: bool) -> Html {
     html! {
         li.row.entry.lost-part id={ "lost-" (remedies::id(lost.condition)) } {
             div { (heading(view, lost.condition, &lost.heading(view), "Offline ")) }
@@ -93,7 +93,7 @@ fn lost_entry(view: &View<'_>, lost: &Lost<'_>, has_steps: bool) -> Markup {
     }
 }
 
-fn entry(view: &View<'_>, condition: &Condition, has_steps: bool, can_dismiss: bool) -> Markup {
+fn entry(view: &View<'_>, condition: &Condition, has_steps: bool, can_dismiss: bool) -> Html {
     // The key leaves out the message, whose figures change.
     let key = can_dismiss.then(|| format!("{}:{}", condition.kind.as_str(), escape(&condition.subject.name)));
     let has_remedy = condition

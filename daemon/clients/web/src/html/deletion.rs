@@ -4,7 +4,7 @@ use super::parts::count;
 use crate::boards::size;
 use crate::files::coverage::Coverage;
 use crate::files::selection::Entries;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::errdefs::Error;
 
 /// The action that answers the question.
@@ -26,10 +26,10 @@ pub(crate) fn subject(entries: &Entries) -> String {
 pub(crate) fn question(
     entries: &Entries,
     coverage: &Result<Coverage, Error>,
-    outlook: &Markup,
+    outlook: &Html,
     token: &str,
     is_repeated: bool,
-) -> Markup {
+) -> Html {
     html! {
         div data-plan {
             @if is_repeated { p.note { "Nothing was deleted, because files have changed since the question." } }

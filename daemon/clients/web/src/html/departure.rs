@@ -5,7 +5,7 @@ use super::parts::{head, with_commands};
 use crate::place::link;
 use crate::view::View;
 use management::{DeparturePlan, api};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Availability, Node, NodeState, Notice};
 
 /// Stands for no successor in an address.
@@ -43,7 +43,7 @@ pub(super) fn address(node: &str) -> String {
     Choices::default().link(node)
 }
 
-pub(super) fn place(view: &View<'_>, node: &Node, rest: &[&str]) -> Markup {
+pub(super) fn place(view: &View<'_>, node: &Node, rest: &[&str]) -> Html {
     let (id, name, choices) = (node.id.as_str(), &node.description.hostname, Choices::of(rest));
     let is_dead = node.status.state == NodeState::Down;
     let title = format!("{} {name}", if is_dead { "Replace" } else { "Retire" });
@@ -79,7 +79,7 @@ pub(super) fn place(view: &View<'_>, node: &Node, rest: &[&str]) -> Markup {
 }
 
 /// The plan for a board with a new card, with its button.
-pub(super) fn for_new_card(view: &View<'_>, node: &str, name: &str, successor: &str) -> Markup {
+pub(super) fn for_new_card(view: &View<'_>, node: &str, name: &str, successor: &str) -> Html {
     let choices = Choices {
         successor: Some(successor),
         ..Choices::default()
@@ -87,7 +87,7 @@ pub(super) fn for_new_card(view: &View<'_>, node: &str, name: &str, successor: &
     question(view, node, name, choices, &format!("replace-{node}"))
 }
 
-fn question(view: &View<'_>, node: &str, name: &str, choices: Choices<'_>, id: &str) -> Markup {
+fn question(view: &View<'_>, node: &str, name: &str, choices: Choices<'_>, id: &str) -> Html {
     let call = api::plan_departure(
         node,
         choices.successor,
@@ -135,7 +135,7 @@ fn question(view: &View<'_>, node: &str, name: &str, choices: Choices<'_>, id: &
     )
 }
 
-pub(super) fn reset(view: &View<'_>, node: &Node) -> Markup {
+pub(super) fn reset(view: &View<'_>, node: &Node) -> Html {
     let (id, name) = (node.id.as_str(), &node.description.hostname);
     let content = match view.call(api::plan_reset(id)) {
         Err(note) => note,
@@ -163,7 +163,7 @@ pub(super) fn reset(view: &View<'_>, node: &Node) -> Markup {
     }
 }
 
-pub(super) fn list(view: &View<'_>, title: &str, lines: &[Notice]) -> Markup {
+pub(super) fn list(view: &View<'_>, title: &str, lines: &[Notice]) -> Html {
     html! {
         @if !lines.is_empty() {
             div {

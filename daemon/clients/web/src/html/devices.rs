@@ -4,14 +4,14 @@ use super::forms::{Target, check_box, input};
 use super::parts::section;
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::password::MIN_LENGTH;
 use model::remote::{RemoteStatus, VpnDevice};
 use workflows::device::{Added, DNS_WARNING, notes};
 
 pub(super) const TO: &str = "/act/devices";
 
-pub(super) fn tab(view: &View<'_>) -> Markup {
+pub(super) fn tab(view: &View<'_>) -> Html {
     let status = match view.call(api::devices()) {
         Ok(status) => status,
         Err(note) => return note,
@@ -33,7 +33,7 @@ pub(super) fn tab(view: &View<'_>) -> Markup {
     }
 }
 
-fn list(view: &View<'_>, status: &RemoteStatus) -> Markup {
+fn list(view: &View<'_>, status: &RemoteStatus) -> Html {
     html! {
         @if status.devices.is_empty() {
             p.none { "None yet. A device reaches your apps from anywhere with the WireGuard app, and they stay closed to everybody else." }
@@ -44,7 +44,7 @@ fn list(view: &View<'_>, status: &RemoteStatus) -> Markup {
     }
 }
 
-fn row(view: &View<'_>, device: &VpnDevice) -> Markup {
+fn row(view: &View<'_>, device: &VpnDevice) -> Html {
     let id = format!("revoke-{}", device.address.to_bits());
     html! {
         li.row {
@@ -60,7 +60,7 @@ fn row(view: &View<'_>, device: &VpnDevice) -> Markup {
     }
 }
 
-fn form(status: &RemoteStatus) -> Markup {
+fn form(status: &RemoteStatus) -> Html {
     if status.floating_address.is_none() {
         return html! { p { "Devices connect to the floating address. " a href="#/settings/addresses" { "Set one first." } } };
     }
@@ -79,7 +79,7 @@ fn form(status: &RemoteStatus) -> Markup {
 }
 
 /// The QR code and the file of a new device.
-pub(crate) fn added(name: &str, added: &Added) -> Markup {
+pub(crate) fn added(name: &str, added: &Added) -> Html {
     let rows = added.qr_code();
     let dark = rows.iter().enumerate().flat_map(|(y, row)| {
         row.iter()

@@ -1,7 +1,7 @@
 //! Old beside new.
 
 use apps::{Content, Source, Value};
-use maud::{Markup, html};
+use maud::{Html, html};
 use similar::{Algorithm, DiffOp, DiffTag};
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ const CONTEXT: usize = 2;
 const MAX_LINES: usize = 2000;
 
 /// The differences in the file, the variables, the other files and the profiles.
-pub(super) fn of_sources(old: &Source, new: &Source) -> Markup {
+pub(super) fn of_sources(old: &Source, new: &Source) -> Html {
     let variables: BTreeSet<&String> = old.variables.keys().chain(new.variables.keys()).collect();
     let files: BTreeSet<&String> = old.files.keys().chain(new.files.keys()).collect();
     let profiles = |source: &Source| {
@@ -53,7 +53,7 @@ fn text<'a>(source: &'a Source, path: &str) -> Option<&'a str> {
     }
 }
 
-pub(super) fn of_value(what: &str, old: Option<&str>, new: Option<&str>) -> Markup {
+pub(super) fn of_value(what: &str, old: Option<&str>, new: Option<&str>) -> Html {
     html! {
         p.change {
             span.quiet { (what) ": " }
@@ -64,7 +64,7 @@ pub(super) fn of_value(what: &str, old: Option<&str>, new: Option<&str>) -> Mark
 }
 
 /// The changed lines of two texts, side by side; nothing if they are the same.
-fn of_texts(title: &str, old: &str, new: &str) -> Markup {
+fn of_texts(title: &str, old: &str, new: &str) -> Html {
     let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
     if old == new {
         return html! {};
@@ -85,7 +85,7 @@ fn of_texts(title: &str, old: &str, new: &str) -> Markup {
     }
 }
 
-fn rows(step: &DiffOp, old: &[&str], new: &[&str]) -> Markup {
+fn rows(step: &DiffOp, old: &[&str], new: &[&str]) -> Html {
     let (tag, left, right) = step.as_tag_tuple();
     let is_same = tag == DiffTag::Equal;
     html! {

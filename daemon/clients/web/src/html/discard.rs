@@ -5,12 +5,12 @@ use super::parts::fold;
 use crate::boards::size;
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{LocalCopy, VolumeBackup};
 
 impl Target<'_> {
     /// A closed question. `loss` says how much is lost: a size, or the time since which changes are. `fields` are the owner's choices.
-    pub fn discard(self, id: &str, loss: &str, fields: Markup, (act, label): (&str, &str)) -> Markup {
+    pub fn discard(self, id: &str, loss: &str, fields: Html, (act, label): (&str, &str)) -> Html {
         let form = self.question(
             &format!("{id}-form"),
             html! { p { (loss) } (fields) },
@@ -20,7 +20,7 @@ impl Target<'_> {
     }
 
     /// The open question, for a fold or a place that the owner has chosen for this purpose.
-    pub fn question(self, id: &str, content: Markup, (act, label): (&str, &str)) -> Markup {
+    pub fn question(self, id: &str, content: Html, (act, label): (&str, &str)) -> Html {
         self.form(
             id,
             "fields",
@@ -44,7 +44,7 @@ pub(super) fn amount(view: &View<'_>, bytes: Option<u64>, backups: [Option<&Volu
 }
 
 /// A line for each local volume whose valid copy passes the filter.
-pub(super) fn lost_volumes(view: &View<'_>, is_lost: &dyn Fn(&LocalCopy) -> bool) -> Markup {
+pub(super) fn lost_volumes(view: &View<'_>, is_lost: &dyn Fn(&LocalCopy) -> bool) -> Html {
     let mut all = match view.call(api::local_volumes()) {
         Ok(all) => all,
         Err(note) => return note,

@@ -4,13 +4,13 @@ use super::forms::Target;
 use super::parts::{fact, joined};
 use crate::view::View;
 use management::{AppStatus, Entrance, EntranceKind};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Service;
 
 const CLOSING: &str = "The service restarts, and keeps its address. Devices that use the port lose their access. The port stays closed until \
      the app's file gives it another number.";
 
-pub(super) fn card(view: &View<'_>, status: &AppStatus) -> Markup {
+pub(super) fn card(view: &View<'_>, status: &AppStatus) -> Html {
     let has_several = status.services.len() + status.containers.len() > 1;
     let row = |one: &Entrance| {
         let service = if has_several { one.service.as_str() } else { "" };
@@ -35,7 +35,7 @@ pub(super) fn card(view: &View<'_>, status: &AppStatus) -> Markup {
     }
 }
 
-fn close_button(service: &Service, entrances: &[Entrance]) -> Markup {
+fn close_button(service: &Service, entrances: &[Entrance]) -> Html {
     let ports = entrances
         .iter()
         .filter(|one| one.is_bypass && one.kind == EntranceKind::Port && one.service == service.spec.name);

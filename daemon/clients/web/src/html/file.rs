@@ -12,12 +12,12 @@ use crate::lookups::Query;
 use crate::names::Names;
 use crate::view::View;
 use apps::{Action, Check, Content, Field, Outcome, Problem, Severity, Source, Value, Version};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const NO_FILE: &str = "The cluster does not have this app's file, because the docker command has deployed it. Paste the file to keep and edit it here.";
 const KEPT: &str = "Kept as a secret. Leave it empty to keep it.";
 
-pub(super) fn tab(view: &View<'_>, name: &str) -> Markup {
+pub(super) fn tab(view: &View<'_>, name: &str) -> Html {
     html! {
         @match view.get::<Vec<Version>>(Query::Versions(name.to_owned())) {
             Ok(versions) => {
@@ -30,7 +30,7 @@ pub(super) fn tab(view: &View<'_>, name: &str) -> Markup {
 }
 
 /// The editor of a new app, or of the app with this name. The browser never redraws it, so it stays with the version that was opened.
-pub(super) fn editor(name: Option<&str>, version: Option<&Version>) -> Markup {
+pub(super) fn editor(name: Option<&str>, version: Option<&Version>) -> Html {
     let empty = Source::default();
     let source = version.map_or(&empty, |version| &version.source);
     html! {
@@ -56,7 +56,7 @@ pub(super) fn editor(name: Option<&str>, version: Option<&Version>) -> Markup {
 }
 
 /// The fields for a source's variables, files and profiles, and for those that a check has found missing. `form` has the typed secrets.
-fn inputs(source: &Source, check: Option<&Check>, form: &Fields) -> Markup {
+fn inputs(source: &Source, check: Option<&Check>, form: &Fields) -> Html {
     let mut variables: Vec<&str> = check
         .iter()
         .flat_map(|check| &check.variables)
@@ -104,7 +104,7 @@ fn inputs(source: &Source, check: Option<&Check>, form: &Fields) -> Markup {
     }
 }
 
-pub(super) fn variable(source: &Source, check: Option<&Check>, form: &Fields, name: &str) -> Markup {
+pub(super) fn variable(source: &Source, check: Option<&Check>, form: &Fields, name: &str) -> Html {
     let found = check.and_then(|check| check.variables.iter().find(|one| one.name == name));
     let key = format!("{VARIABLE}{name}");
     let field = input(name, &key).example(found.and_then(|one| one.default.as_deref()).unwrap_or_default());
@@ -138,7 +138,7 @@ pub(super) fn variable(source: &Source, check: Option<&Check>, form: &Fields, na
     }
 }
 
-fn named_file(source: &Source, check: Option<&Check>, form: &Fields, path: &str) -> Markup {
+fn named_file(source: &Source, check: Option<&Check>, form: &Fields, path: &str) -> Html {
     let key = format!("{FILE}{path}");
     let field = input(path, &key).kind("lines");
     let bytes = match source.files.get(path).map(|file| &file.content) {
@@ -165,7 +165,7 @@ fn named_file(source: &Source, check: Option<&Check>, form: &Fields, path: &str)
 }
 
 /// Errors, warnings and notes. The browser moves each to its field. `prefix`: that of the fields with variables.
-pub(crate) fn problems(problems: &[Problem], prefix: &str) -> Markup {
+pub(crate) fn problems(problems: &[Problem], prefix: &str) -> Html {
     html! {
         @for problem in problems {
             @let field = match &problem.field {
@@ -188,7 +188,7 @@ pub(crate) fn problems(problems: &[Problem], prefix: &str) -> Markup {
 }
 
 /// The problems of a check, with its risks in the owner's words. The other problems quote the file.
-pub(super) fn findings(check: &Check) -> Markup {
+pub(super) fn findings(check: &Check) -> Html {
     let (names, mut all) = (Names::of_plan(check), check.problems.clone());
     for problem in &mut all {
         if matches!(problem.severity, Severity::Question | Severity::Caution) {
@@ -200,7 +200,7 @@ pub(super) fn findings(check: &Check) -> Markup {
 }
 
 /// The result of a check. `current`: the source of the app's current version.
-pub(crate) fn checked(check: &Check, current: Option<&Source>, form: &Fields) -> Markup {
+pub(crate) fn checked(check: &Check, current: Option<&Source>, form: &Fields) -> Html {
     html! {
         @if form.has("file") { (inputs(&check.source, Some(check), form)) }
         div data-plan {
@@ -217,7 +217,7 @@ pub(crate) fn checked(check: &Check, current: Option<&Source>, form: &Fields) ->
 }
 
 /// The differences from the current source, the plan, and the field that ties a consent to this plan.
-pub(super) fn changes(check: &Check, current: Option<&Source>) -> Markup {
+pub(super) fn changes(check: &Check, current: Option<&Source>) -> Html {
     html! {
         @if let Some(current) = current { (difference::of_sources(current, &check.source)) }
         h2 { "What happens" }
@@ -226,7 +226,7 @@ pub(super) fn changes(check: &Check, current: Option<&Source>) -> Markup {
     }
 }
 
-pub(super) fn buttons(check: &Check, exists: bool) -> Markup {
+pub(super) fn buttons(check: &Check, exists: bool) -> Html {
     let label = if exists {
         "Apply".to_owned()
     } else {
@@ -245,7 +245,7 @@ pub(super) fn buttons(check: &Check, exists: bool) -> Markup {
     }
 }
 
-fn plan(check: &Check) -> Markup {
+fn plan(check: &Check) -> Html {
     let prefix = format!("{}_", check.name);
     let as_in_file =
         |name: &str| html! { b title=(name) { (name.strip_prefix(prefix.as_str()).unwrap_or(name)) } };
@@ -266,7 +266,7 @@ fn plan(check: &Check) -> Markup {
     }
 }
 
-pub(super) fn versions(view: &View<'_>, name: &str) -> Markup {
+pub(super) fn versions(view: &View<'_>, name: &str) -> Html {
     let versions: Vec<Version> = match view.get(Query::Versions(name.to_owned())) {
         Ok(versions) => versions,
         Err(note) => return note,

@@ -12,7 +12,7 @@ use crate::lookups::{MAX_TEXT, Query};
 use crate::place::{escape, file_link, link};
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{FileEntry, FileKind, FileListing};
 use workflows::files::Place;
 
@@ -30,7 +30,7 @@ struct Spot<'a> {
 }
 
 /// `rest`: the path, and options such as `search=2026`.
-pub(super) fn place(view: &View<'_>, volume: &str, rest: &[&str]) -> Option<Markup> {
+pub(super) fn place(view: &View<'_>, volume: &str, rest: &[&str]) -> Option<Html> {
     let (path, options) = rest.split_first().unwrap_or((&"/", &[]));
     let option = |name: &str| {
         options
@@ -72,7 +72,7 @@ pub(super) fn place(view: &View<'_>, volume: &str, rest: &[&str]) -> Option<Mark
 }
 
 /// Links to the folders above a path.
-pub(super) fn trail(top: &str, path: &str, link: &dyn Fn(&str) -> String) -> Markup {
+pub(super) fn trail(top: &str, path: &str, link: &dyn Fn(&str) -> String) -> Html {
     let names: Vec<&str> = path.split('/').filter(|name| !name.is_empty()).collect();
     html! {
         @if let Some((last, above)) = names.split_last() {
@@ -96,7 +96,7 @@ pub(super) fn class_and_size(entry: &FileEntry) -> (&'static str, String) {
 }
 
 /// An entry of a disk's folder. Without `href` it can't be opened.
-pub(super) fn row(view: &View<'_>, entry: &FileEntry, href: Option<String>) -> Markup {
+pub(super) fn row(view: &View<'_>, entry: &FileEntry, href: Option<String>) -> Html {
     let (class, about) = class_and_size(entry);
     html! {
         li class={ "row " (class) } {
@@ -127,7 +127,7 @@ impl Spot<'_> {
         }
     }
 
-    fn folder(&self, listing: &FileListing, [search, after, layout]: [&str; 3]) -> Markup {
+    fn folder(&self, listing: &FileListing, [search, after, layout]: [&str; 3]) -> Html {
         let (hidden, Place { node, volume, .. }) = (self.hidden(), &self.place);
         let target = Target(TO, &hidden);
         let page = |after: &str, layout: &str| {
@@ -171,7 +171,7 @@ impl Spot<'_> {
         }
     }
 
-    fn file(&self, entry: &FileEntry) -> Markup {
+    fn file(&self, entry: &FileEntry) -> Html {
         if entry.kind != FileKind::File {
             return html! { p.none { "Links and special files can't be opened here." } };
         }
@@ -192,7 +192,7 @@ impl Spot<'_> {
     }
 
     /// The browser never redraws the form, so its text stays with its version.
-    fn editor(&self, entry: &FileEntry) -> Result<Markup, Markup> {
+    fn editor(&self, entry: &FileEntry) -> Result<Html, Html> {
         let content = api::read_file(&self.place.node, &self.place.volume, self.path, None, None).uri;
         let text: Option<String> = self.view.get(Query::Text(content, entry.modified))?;
         Ok(html! {
@@ -209,7 +209,7 @@ impl Spot<'_> {
     }
 
     /// `assets/unpack.js` submits the form.
-    fn unpacking(&self, folder: &str) -> Markup {
+    fn unpacking(&self, folder: &str) -> Html {
         let action = format!(
             "/unpack/{}/{}",
             escape(&self.place.node),
@@ -226,7 +226,7 @@ impl Spot<'_> {
         }
     }
 
-    fn permissions(&self, entry: &FileEntry) -> Markup {
+    fn permissions(&self, entry: &FileEntry) -> Html {
         let content = match (entry.mode, entry.owner) {
             _ if entry.kind == FileKind::Link => return html! {},
             (Some(mode), Some(owner)) => {
@@ -249,7 +249,7 @@ impl Spot<'_> {
         fold("permissions", "Permissions …", content)
     }
 
-    fn changes(&self, entry: &FileEntry) -> Markup {
+    fn changes(&self, entry: &FileEntry) -> Html {
         let hidden = self.hidden();
         let target = Target(TO, &hidden);
         let name = escape(&entry.name);

@@ -8,7 +8,7 @@ use crate::first_steps::{self, Facts, Stage, Step};
 use crate::lookups::Query;
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{DataDisk, DiskState, FileListing};
 use workflows::backup::schedule::USUAL_TIME;
 
@@ -17,7 +17,7 @@ const TO: &str = "/act/first-steps";
 const MAX_NAMES: usize = 12;
 
 /// None for other roles than admin, for clusters that were in use before, and after the last step.
-pub(super) fn panel(view: &View<'_>, apps: &[App<'_>]) -> Option<Markup> {
+pub(super) fn panel(view: &View<'_>, apps: &[App<'_>]) -> Option<Html> {
     if !view.is_admin() {
         return None;
     }
@@ -75,13 +75,13 @@ fn title(step: Step) -> &'static str {
     }
 }
 
-fn skip(step: Step) -> Markup {
+fn skip(step: Step) -> Html {
     let button =
         html! { button.plain name="act" value="skip" aria-label={ "Skip: " (title(step)) } { "Skip" } };
     Target(TO, &[("step", step.word())]).form(&format!("skip-{}", step.word()), "buttons", button)
 }
 
-fn current(view: &View<'_>, apps: &[App<'_>], step: Step) -> Markup {
+fn current(view: &View<'_>, apps: &[App<'_>], step: Step) -> Html {
     match step {
         Step::Name => {
             let name = input("Name", "name")
@@ -115,7 +115,7 @@ pub(crate) fn is_offered(disk: &DataDisk) -> bool {
     !disk.has_backups && (is_erasable || disk.state == DiskState::InUse)
 }
 
-fn disks(view: &View<'_>) -> Result<Markup, Markup> {
+fn disks(view: &View<'_>) -> Result<Html, Html> {
     let all = storage::data_disks(view)?;
     let choice = |disk: &DataDisk| {
         let value = format!("{}/{}", disk.node_id, disk.id());
@@ -138,7 +138,7 @@ fn disks(view: &View<'_>) -> Result<Markup, Markup> {
 }
 
 /// The question before a disk is used. `files`: the name and the top folder of each readable partition, or why that can't be read.
-pub(crate) fn question(disk: &DataDisk, files: &[(&str, Result<FileListing, String>)]) -> Markup {
+pub(crate) fn question(disk: &DataDisk, files: &[(&str, Result<FileListing, String>)]) -> Html {
     let nightly = html! { p { "Everything is then backed up to it every night at " (USUAL_TIME) "." } };
     let Some(consent) = disk
         .consent

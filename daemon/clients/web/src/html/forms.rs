@@ -1,6 +1,6 @@
 //! Forms and their fields. `assets/forms.js` submits them; the button's value names the action.
 
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 
 /// Where a form is posted, and its hidden fields.
 #[derive(Clone, Copy)]
@@ -8,7 +8,7 @@ pub(super) struct Target<'a>(pub &'a str, pub &'a [(&'a str, &'a str)]);
 
 impl Target<'_> {
     /// `id` tells the form from others when the place is redrawn.
-    pub fn form(self, id: &str, class: &str, content: Markup) -> Markup {
+    pub fn form(self, id: &str, class: &str, content: Html) -> Html {
         html! {
             form id=(id) class=(class) method="post" action=(self.0) {
                 @for (name, value) in self.1 { input type="hidden" name=(name) value=(value); }
@@ -18,7 +18,7 @@ impl Target<'_> {
     }
 
     /// Fields, one below the other, and their button.
-    pub fn fields(self, id: &str, fields: Markup, (act, label): (&str, &str)) -> Markup {
+    pub fn fields(self, id: &str, fields: Html, (act, label): (&str, &str)) -> Html {
         self.form(
             id,
             "fields",
@@ -27,16 +27,16 @@ impl Target<'_> {
     }
 
     /// One field beside its button.
-    pub fn line(self, id: &str, field: &dyn Render, (act, label): (&str, &str)) -> Markup {
+    pub fn line(self, id: &str, field: &dyn ToHtml, (act, label): (&str, &str)) -> Html {
         self.form(
             id,
             "line",
-            html! { (field.render()) button name="act" value=(act) { (label) } },
+            html! { (field.to_html()) button name="act" value=(act) { (label) } },
         )
     }
 
     /// A row of buttons: their actions and labels.
-    pub fn buttons(self, id: &str, buttons: &[(&str, &str)]) -> Markup {
+    pub fn buttons(self, id: &str, buttons: &[(&str, &str)]) -> Html {
         self.form(
             id,
             "buttons",
@@ -45,7 +45,7 @@ impl Target<'_> {
     }
 
     /// An action that explains its consequences first.
-    pub fn confirm(self, id: &str, means: &str, button: (&str, &str)) -> Markup {
+    pub fn confirm(self, id: &str, means: &str, button: (&str, &str)) -> Html {
         self.discard(id, means, html! {}, button)
     }
 }
@@ -104,15 +104,15 @@ impl<'a> Input<'a> {
     }
 }
 
-impl Render for Input<'_> {
-    fn render(&self) -> Markup {
+impl ToHtml for Input<'_> {
+    fn append_html_to(&self, output: &mut Output) {
         // Browsers must not fill the page's own password into an app's.
         let fill = if self.kind == "password" {
             "new-password"
         } else {
             "off"
         };
-        html! {
+        output.push(html! {
             label {
                 (self.label)
                 @if let Some(hint) = self.hint { small { (hint) } }
@@ -125,12 +125,12 @@ impl Render for Input<'_> {
                         autocapitalize="none" autocomplete=(fill) required[self.is_required];
                 }
             }
-        }
+        });
     }
 }
 
 /// A choice among values, each with its text.
-pub(super) fn select(label: &str, name: &str, options: &[(&str, &str)], chosen: &str) -> Markup {
+pub(super) fn select(label: &str, name: &str, options: &[(&str, &str)], chosen: &str) -> Html {
     html! {
         label {
             (label)
@@ -139,6 +139,6 @@ pub(super) fn select(label: &str, name: &str, options: &[(&str, &str)], chosen: 
     }
 }
 
-pub(super) fn check_box(label: &str, name: &str, is_ticked: bool) -> Markup {
+pub(super) fn check_box(label: &str, name: &str, is_ticked: bool) -> Html {
     html! { label.tick { input type="checkbox" name=(name) checked[is_ticked]; (label) } }
 }

@@ -8,7 +8,7 @@ use crate::lookups::Query;
 use crate::place::{file_link, link};
 use crate::view::View;
 use management::diagnosis::short_image;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Condition, ConditionKind, Service};
 use serde::Deserialize;
 
@@ -70,7 +70,7 @@ fn unused_bytes(images: &[Image], services: &[Service]) -> u64 {
 }
 
 /// The bytes that pruning frees, or the note to show while they are unknown.
-pub(super) fn prunable(view: &View<'_>) -> Result<u64, Markup> {
+pub(super) fn prunable(view: &View<'_>) -> Result<u64, Html> {
     let usage: DiskUsage = view.get(Query::Slow("/system/df?type=image".to_owned()))?;
     Ok(unused_bytes(
         &usage.images.unwrap_or_default(),
@@ -78,14 +78,14 @@ pub(super) fn prunable(view: &View<'_>) -> Result<u64, Markup> {
     ))
 }
 
-pub(super) fn pruning(id: &str, bytes: u64) -> Markup {
+pub(super) fn pruning(id: &str, bytes: u64) -> Html {
     let loss = "Deletes the images that no app uses, on all boards. Volumes stay. An image that you built yourself and never pushed is lost.";
     let amount = html! { @if bytes > 0 { p { "That frees about " (size(bytes)) "." } } };
     Target("/act/storage", &[]).discard(id, loss, amount, ("prune", "Free space"))
 }
 
 /// `largest` is empty if no volume is the cause.
-pub(super) fn remedies(view: &View<'_>, condition: &Condition, largest: &str, id: &str) -> Markup {
+pub(super) fn remedies(view: &View<'_>, condition: &Condition, largest: &str, id: &str) -> Html {
     let board = &condition.subject.name;
     html! {
         @if largest.is_empty() {

@@ -6,7 +6,7 @@ use super::forms::Target;
 use crate::files::media;
 use crate::place::{escape, file_link};
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{FileEntry, FileKind, file_path};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use workflows::files::Place;
@@ -47,7 +47,7 @@ fn id(entry: &FileEntry) -> String {
 
 impl Gallery<'_> {
     /// Names and paths are escaped for the scripts, as HTML would change their line breaks.
-    pub fn entries(&self, entries: &[FileEntry], is_grid: bool, is_selectable: bool) -> Markup {
+    pub fn entries(&self, entries: &[FileEntry], is_grid: bool, is_selectable: bool) -> Html {
         let content = format!(
             "/content/{}/{}",
             escape(&self.place.node),
@@ -61,7 +61,7 @@ impl Gallery<'_> {
         }
     }
 
-    fn entry(&self, entry: &FileEntry, is_grid: bool, is_selectable: bool) -> Markup {
+    fn entry(&self, entry: &FileEntry, is_grid: bool, is_selectable: bool) -> Html {
         let (class, size) = class_and_size(entry);
         let class = if is_grid {
             class.to_owned()
@@ -87,7 +87,7 @@ impl Gallery<'_> {
     }
 
     /// `switch`: the link to the other layout.
-    pub fn selection_bar(&self, search: &str, switch: Markup) -> Markup {
+    pub fn selection_bar(&self, search: &str, switch: Html) -> Html {
         let hidden = [
             ("volume", self.volume),
             ("path", self.folder),
@@ -110,7 +110,7 @@ impl Gallery<'_> {
     }
 }
 
-pub(super) fn viewer() -> Markup {
+pub(super) fn viewer() -> Html {
     html! {
         dialog #viewer aria-label="Viewer" data-own {
             div.caption {

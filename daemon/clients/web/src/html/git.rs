@@ -9,11 +9,11 @@ use crate::form::Fields;
 use crate::view::View;
 use apps::{Check, Source};
 use management::GitLink;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const TO: &str = "/act/git";
 
-pub(super) fn place() -> Markup {
+pub(super) fn place() -> Html {
     let root = input("Certificate of the server's authority, in PEM", "root").kind("lines");
     let content = html! {
         (input("URL of the repository", "url").kind("url").example("https://git.example.org/ann/shop.git").required())
@@ -29,7 +29,7 @@ pub(super) fn place() -> Markup {
     html! { (head("From Git", ABOVE, html! {})) (Target(TO, &[]).form("git", "fields", content)) }
 }
 
-fn automatic(is_ticked: bool) -> Markup {
+fn automatic(is_ticked: bool) -> Html {
     html! {
         (check_box("Apply new commits automatically", "automatic", is_ticked))
         p.quiet { "Otherwise the cluster only tells of new commits. A commit with a risk always waits for you." }
@@ -37,7 +37,7 @@ fn automatic(is_ticked: bool) -> Markup {
 }
 
 /// The result of a check. `current`: the source of the app's current version.
-pub(crate) fn checked(check: &Check, current: Option<&Source>, warnings: &[String], form: &Fields) -> Markup {
+pub(crate) fn checked(check: &Check, current: Option<&Source>, warnings: &[String], form: &Fields) -> Html {
     // In a field, a value of the repository's `.env` would become an answer, which later commits can't change.
     let asked = check.variables.iter().filter(|one| {
         let is_missing =
@@ -66,7 +66,7 @@ pub(crate) fn checked(check: &Check, current: Option<&Source>, warnings: &[Strin
 }
 
 /// The repository's part of the app's form.
-pub(super) fn settings(view: &View<'_>, followed: &GitLink) -> Markup {
+pub(super) fn settings(view: &View<'_>, followed: &GitLink) -> Html {
     html! {
         section.card #git-settings {
             h2 { "Git repository" }
@@ -80,7 +80,7 @@ pub(super) fn settings(view: &View<'_>, followed: &GitLink) -> Markup {
     }
 }
 
-pub(super) fn unfollow(app: &str) -> Markup {
+pub(super) fn unfollow(app: &str) -> Html {
     let means = "The app keeps running with its present file. The cluster forgets the repository's token.";
     Target(TO, &[("name", app)]).confirm("unfollow", means, ("unfollow", "Stop following the repository"))
 }

@@ -4,7 +4,7 @@ use super::parts::{section, tabs};
 use crate::lookups::Query;
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::usage_history::{Measure, Period, Series, SeriesKind, UsageHistory};
 
 /// The height of a graph, in the units of its `viewBox`.
@@ -14,12 +14,7 @@ const FLOOR: u64 = HEIGHT + 5;
 const NO_FIGURES: &str = "No figures yet. They are recorded every five minutes.";
 
 /// The graphs of a period, below links to the other periods. `base`: the place's address without its period.
-pub(super) fn past(
-    view: &View<'_>,
-    (kind, name): (SeriesKind, &str),
-    base: &[&str],
-    period: Period,
-) -> Markup {
+pub(super) fn past(view: &View<'_>, (kind, name): (SeriesKind, &str), base: &[&str], period: Period) -> Html {
     let [board, app] = [SeriesKind::Board, SeriesKind::App].map(|wanted| (kind == wanted).then_some(name));
     let content = html! {
         (periods(base, period))
@@ -44,20 +39,20 @@ pub(super) fn history(
     board: Option<&str>,
     app: Option<&str>,
     period: Period,
-) -> Result<UsageHistory, Markup> {
+) -> Result<UsageHistory, Html> {
     view.get(Query::Slow(
         api::usage_history(Some(period.as_str()), board, app).uri,
     ))
 }
 
 /// Links to the periods below `base`.
-pub(super) fn periods(base: &[&str], current: Period) -> Markup {
+pub(super) fn periods(base: &[&str], current: Period) -> Html {
     let all = Period::ALL.map(|period| (period.as_str(), length(period)));
     html! { div.chips { (tabs("Period", base, &all, current.as_str())) } }
 }
 
 /// One board's graphs, from the figures of all.
-pub(super) fn of_board(history: &UsageHistory, name: &str, period: Period) -> Markup {
+pub(super) fn of_board(history: &UsageHistory, name: &str, period: Period) -> Html {
     let own: Vec<&Series> = history
         .series
         .iter()
@@ -79,7 +74,7 @@ fn length(period: Period) -> &'static str {
     }
 }
 
-fn graph(series: &Series, period: Period) -> Markup {
+fn graph(series: &Series, period: Period) -> Html {
     let measure = series.key.measure;
     // The least scale keeps the noise of an idle program flat.
     let (name, least_scale) = match measure {

@@ -6,12 +6,12 @@ use crate::app::App;
 use crate::lookups::Query;
 use crate::rows::in_url;
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Cluster;
 use model::route::PAGE_PORT;
 use model::settings::HOUSEHOLD;
 
-pub(super) fn tab(view: &View<'_>) -> Markup {
+pub(super) fn tab(view: &View<'_>) -> Html {
     let chosen = match view.get::<Cluster>(Query::api("/swarm")) {
         Ok(cluster) => HOUSEHOLD.get(&cluster.spec).unwrap_or_default(),
         Err(note) => return note,

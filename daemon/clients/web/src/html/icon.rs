@@ -4,10 +4,10 @@ use crate::icons::initial;
 use crate::place::escape;
 use crate::view::View;
 use management::catalog::OWN_STORE;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The icon of an installed app.
-pub(super) fn app(view: &View<'_>, name: &str) -> Markup {
+pub(super) fn app(view: &View<'_>, name: &str) -> Html {
     tile(
         view.title(name),
         Some(name),
@@ -16,7 +16,7 @@ pub(super) fn app(view: &View<'_>, name: &str) -> Markup {
 }
 
 /// The icon of an app in the catalog. The store of the built-in apps is empty.
-pub(super) fn listed(store: &str, name: &str) -> Markup {
+pub(super) fn listed(store: &str, name: &str) -> Html {
     match ["", OWN_STORE].contains(&store) && ::apps::ready::icon(name).is_some() {
         true => tile(name, Some(name), None),
         false => tile(
@@ -28,7 +28,7 @@ pub(super) fn listed(store: &str, name: &str) -> Markup {
 }
 
 /// The glyph of the built-in app `glyph`, or else the title's first letter. `path` leads to a better icon.
-fn tile(title: &str, glyph: Option<&str>, path: Option<String>) -> Markup {
+fn tile(title: &str, glyph: Option<&str>, path: Option<String>) -> Html {
     let (letter, hue) = initial(title);
     html! {
         span class={ "icon hue" (hue) } data-icon=[path] aria-hidden="true" {

@@ -9,11 +9,11 @@ use crate::lookups::Query;
 use crate::place::{file_link, link};
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{DiskState, FileKind, FileListing, ReadablePartition, file_path};
 
 /// `rest`: the folder in the volume, then the partition's ID and the folder on it.
-pub(super) fn place(view: &View<'_>, volume: &str, rest: &[&str]) -> Option<Markup> {
+pub(super) fn place(view: &View<'_>, volume: &str, rest: &[&str]) -> Option<Html> {
     let (to, rest) = rest.split_first()?;
     let content = volume::files_of(view, volume)?.and_then(|place| {
         let disks = storage::data_disks(view)?.into_iter();
@@ -45,7 +45,7 @@ fn folder(
     (node, volume, to): (&str, &str, &str),
     partition: &ReadablePartition,
     from: &str,
-) -> Markup {
+) -> Html {
     let place = |from: &str| link(&["import", volume, to, &partition.id, from]);
     let name = from
         .rsplit('/')

@@ -5,7 +5,7 @@ use super::parts::fold;
 use super::{departure, discard, storage, whole_app};
 use crate::view::View;
 use management::{AppStatus, api};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Condition, ConditionKind, RemedyAction};
 
 pub(super) const GONE: &str = "It is gone for good …";
@@ -20,7 +20,7 @@ pub(super) struct Lost<'a> {
     /// The disk's ID; none if the board is lost.
     disk: Option<&'a str>,
     /// The apps, or the note to show in their place.
-    waiting: Result<Vec<AppStatus>, Markup>,
+    waiting: Result<Vec<AppStatus>, Html>,
 }
 
 impl<'a> Lost<'a> {
@@ -81,7 +81,7 @@ impl<'a> Lost<'a> {
     }
 
     /// The advice, and the fold. `has_removal` is false on the board's own place, which has that button.
-    pub fn remedies(&self, view: &View<'_>, has_removal: bool) -> Markup {
+    pub fn remedies(&self, view: &View<'_>, has_removal: bool) -> Html {
         let subject = &self.condition.subject;
         let id = format!("gone-{}{}", subject.id, self.disk.unwrap_or_default());
         if let Some(successor) = self.successor() {
@@ -133,7 +133,7 @@ fn heading(step: &str, apps: &[&str]) -> String {
 }
 
 /// The question before a lost board is removed.
-pub(super) fn removal(view: &View<'_>, id: &str, node: &str, board: &str) -> Markup {
+pub(super) fn removal(view: &View<'_>, id: &str, node: &str, board: &str) -> Html {
     let volumes = discard::lost_volumes(view, &|copy| copy.node.as_str() == node);
     Target(&format!("/act/nodes/{node}"), &[]).discard(
         id,

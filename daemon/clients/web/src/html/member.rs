@@ -11,7 +11,7 @@ use crate::tasks;
 use crate::view::View;
 use management::ClusterUsage;
 use management::diagnosis::TaskRemedy;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Service;
 
 /// Explains what changing a container's image does.
@@ -19,7 +19,7 @@ const ANOTHER_IMAGE: &str = "Data that the container has written outside its vol
      board has the new image, and rolls back if the update fails.";
 
 /// Updates in progress, and the cause of a failure with the next step.
-pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Markup {
+pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Html {
     let row = &member.row;
     let edit = link(&["apps", app.name, if app.is_stack() { "file" } else { "settings" }]);
     let steps = match row.remedy {
@@ -49,7 +49,7 @@ pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Mark
     }
 }
 
-pub(super) fn overview(view: &View<'_>, app: &App<'_>, member: &Member<'_>, usage: &ClusterUsage) -> Markup {
+pub(super) fn overview(view: &View<'_>, app: &App<'_>, member: &Member<'_>, usage: &ClusterUsage) -> Html {
     let row = &member.row;
     let (used, mounts) = (
         summary(usage, std::slice::from_ref(member)),
@@ -94,7 +94,7 @@ pub(super) fn title(view: &View<'_>, member: &Member<'_>) -> String {
 }
 
 /// The names that the docker command uses.
-fn details(view: &View<'_>, service: &Service) -> Markup {
+fn details(view: &View<'_>, service: &Service) -> Html {
     let (to, image) = (format!("/act/services/{}", service.id), service.spec.image());
     let hidden = [("value", image.split('@').next().unwrap_or(image))];
     let content = html! {
@@ -109,7 +109,7 @@ fn details(view: &View<'_>, service: &Service) -> Markup {
 }
 
 /// Links to routes and pages, and the other ports.
-fn ports(row: &Row) -> Markup {
+fn ports(row: &Row) -> Html {
     html! {
         @for (name, url) in &row.routes { a href=(url) target="_blank" rel="noreferrer" { (name) } }
         @for Port { url, text } in &row.ports {
@@ -121,7 +121,7 @@ fn ports(row: &Row) -> Markup {
     }
 }
 
-fn task_list(view: &View<'_>, app: &App<'_>, service: &str) -> Markup {
+fn task_list(view: &View<'_>, app: &App<'_>, service: &str) -> Html {
     let (tasks, more) = tasks::of_service(view.state, service, view.now);
     html! {
         ul.tasks {
@@ -139,7 +139,7 @@ fn task_list(view: &View<'_>, app: &App<'_>, service: &str) -> Markup {
 }
 
 /// A newer image of the service's tag, or the choice after a failed update.
-pub(super) fn update(view: &View<'_>, service: &Service) -> Markup {
+pub(super) fn update(view: &View<'_>, service: &Service) -> Html {
     let (Some(updates), to) = (&service.updates, format!("/act/updates/{}", service.id)) else {
         return html! {};
     };
@@ -160,7 +160,7 @@ pub(super) fn update(view: &View<'_>, service: &Service) -> Markup {
 }
 
 /// `has_all`: also those that neither stop nor start it.
-fn service_buttons(service: &Service, has_all: bool) -> Markup {
+fn service_buttons(service: &Service, has_all: bool) -> Html {
     // Its app is stopped, and only the app's button starts it.
     let desired = service.service_status.map(|status| status.desired_tasks);
     if desired == Some(0) && service.spec.replicas().is_some_and(|replicas| replicas > 0) {
@@ -181,7 +181,7 @@ fn service_buttons(service: &Service, has_all: bool) -> Markup {
     Target(&to, &[("value", &replicas)]).buttons(&format!("run-{}", service.id), &buttons)
 }
 
-fn container_buttons(app: &App<'_>, container: &Container) -> Markup {
+fn container_buttons(app: &App<'_>, container: &Container) -> Html {
     let buttons: &[(&str, &str)] = match container.state.as_str() {
         "running" | "restarting" => &[("restart", "Restart"), ("stop", "Stop")],
         "paused" => &[("unpause", "Resume"), ("stop", "Stop")],
@@ -198,7 +198,7 @@ fn container_buttons(app: &App<'_>, container: &Container) -> Markup {
 }
 
 /// The services and containers that mount a volume, with the buttons that stop and start them.
-pub(super) fn users(view: &View<'_>, volume: &str) -> Markup {
+pub(super) fn users(view: &View<'_>, volume: &str) -> Html {
     html! {
         @for app in &crate::app::all(view.state, view.host, view.now) {
             @for member in app.members.iter().filter(|member| member.object.uses(volume)) {
@@ -215,7 +215,7 @@ pub(super) fn users(view: &View<'_>, volume: &str) -> Markup {
 }
 
 /// The changes that are no part of the app's form: a member's removal, and a container's image.
-pub(super) fn changes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Markup {
+pub(super) fn changes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Html {
     let (name, to) = (title(view, member), format!("/act{}", member.object.path()));
     let (target, id) = (Target(&to, &[]), |form: &str| format!("{form}-{}", member.row.id));
     let label = match app.members.len() {

@@ -69,7 +69,7 @@ use crate::place::{link, segments};
 use crate::rows::in_url;
 use crate::update::Progress;
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::NodeState;
 
 /// The places of the navigation: the first segment of each address, its name, and the path of its icon.
@@ -105,7 +105,7 @@ const PLACES: [(&str, &str, &str); 6] = [
 const MAX_OTHERS: usize = 5;
 
 /// The place with this address, inside the header and the navigation.
-pub(crate) fn place(view: &View<'_>, address: &str, update: Option<&Progress>) -> Markup {
+pub(crate) fn place(view: &View<'_>, address: &str, update: Option<&Progress>) -> Html {
     let segments = segments(address);
     let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
     let (section, rest) = segments
@@ -152,7 +152,7 @@ pub(crate) fn place(view: &View<'_>, address: &str, update: Option<&Progress>) -
     }
 }
 
-fn header(view: &View<'_>, apps: &[App<'_>]) -> Markup {
+fn header(view: &View<'_>, apps: &[App<'_>]) -> Html {
     let state = view.state;
     let is_other = |node: &&model::Node| {
         node.status.state == NodeState::Ready && Some(node.id.as_str()) != state.own.node_id.as_deref()
@@ -182,7 +182,7 @@ fn header(view: &View<'_>, apps: &[App<'_>]) -> Markup {
     }
 }
 
-fn navigation(section: &str) -> Markup {
+fn navigation(section: &str) -> Html {
     html! {
         nav.places aria-label="Places" {
             @for (segment, name, icon) in PLACES {
@@ -195,7 +195,7 @@ fn navigation(section: &str) -> Markup {
     }
 }
 
-fn missing(view: &View<'_>) -> Markup {
+fn missing(view: &View<'_>) -> Html {
     html! {
         @match &view.state.silence {
             Some(_) => {
@@ -210,7 +210,7 @@ fn missing(view: &View<'_>) -> Markup {
     }
 }
 
-fn settings(view: &View<'_>, tab: &str) -> Option<Markup> {
+fn settings(view: &View<'_>, tab: &str) -> Option<Html> {
     let content = match tab {
         "addresses" => addresses::tab(view),
         "alerts" => alerts::tab(view),

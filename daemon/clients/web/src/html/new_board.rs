@@ -4,11 +4,11 @@ use super::boards::ABOVE;
 use super::forms::{Target, input};
 use super::parts::{count, fold, head};
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const TO: &str = "/act/boards";
 
-pub(super) fn place(view: &View<'_>) -> Markup {
+pub(super) fn place(view: &View<'_>) -> Html {
     let cluster = view.state.own.cluster.as_deref().unwrap_or("home");
     let number = next_number(view);
     html! {
@@ -28,7 +28,7 @@ pub(super) fn place(view: &View<'_>) -> Markup {
 }
 
 /// For a board whose announcement can't reach the cluster, or whose light can't be seen.
-fn by_file(view: &View<'_>, cluster: &str, number: usize) -> Markup {
+fn by_file(view: &View<'_>, cluster: &str, number: usize) -> Html {
     html! {
         p { "Download the board's settings. Keep that file secret: it gives full access to the cluster." }
         (settings(view, cluster, number))
@@ -46,7 +46,7 @@ fn next_number(view: &View<'_>) -> usize {
     management::adoption::next_in_series(&names).1
 }
 
-fn settings(view: &View<'_>, cluster: &str, number: usize) -> Markup {
+fn settings(view: &View<'_>, cluster: &str, number: usize) -> Html {
     let name = format!("{}-{number}", cluster.replace(['_', '.'], "-"));
     let wifi = html! {
         (input("Network", "ssid"))
@@ -61,7 +61,7 @@ fn settings(view: &View<'_>, cluster: &str, number: usize) -> Markup {
     Target(TO, &[("zone", view.zone)]).fields("card", fields, ("card", "Download bramble.toml"))
 }
 
-fn flash(cluster: &str, number: usize) -> Markup {
+fn flash(cluster: &str, number: usize) -> Html {
     html! {
         p { "Put the join key beside Bramble's image, and your own image and card in place of IMAGE and /dev/sdX." }
         (Target(TO, &[]).buttons("join-key", &[("join-key", "Download the join key")]))

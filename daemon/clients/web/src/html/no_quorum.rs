@@ -8,11 +8,11 @@ use crate::place::link;
 use crate::rows::Port;
 use crate::view::{View, unavailable};
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{KnownApp, LastKnown};
 
 /// The one sentence on why nothing can be shown or changed.
-pub(super) fn note(view: &View<'_>) -> Markup {
+pub(super) fn note(view: &View<'_>) -> Html {
     let silence = view.state.silence.as_deref().unwrap_or_default();
     let own = &view.state.own;
     let managers = own
@@ -34,7 +34,7 @@ pub(super) fn note(view: &View<'_>) -> Markup {
 }
 
 /// What to do if the missing boards never return.
-fn way_on(view: &View<'_>, known: &LastKnown) -> Markup {
+fn way_on(view: &View<'_>, known: &LastKnown) -> Html {
     html! {
         p #way-on {
             @if known.answering.contains(&view.state.own.name) {
@@ -49,7 +49,7 @@ fn way_on(view: &View<'_>, known: &LastKnown) -> Markup {
 }
 
 /// The log of one of an app's containers on this board; by default that of the newest.
-pub(super) fn log(view: &View<'_>, app: &str, id: Option<&str>) -> Markup {
+pub(super) fn log(view: &View<'_>, app: &str, id: Option<&str>) -> Html {
     let containers: Vec<serde_json::Value> = match view.get(Query::api(apps::CONTAINERS_HERE)) {
         Ok(containers) => containers,
         Err(note) => return note,
@@ -73,7 +73,7 @@ pub(super) fn log(view: &View<'_>, app: &str, id: Option<&str>) -> Markup {
     }
 }
 
-pub(super) fn last_apps(view: &View<'_>) -> Markup {
+pub(super) fn last_apps(view: &View<'_>) -> Html {
     let Some(known) = view
         .call(api::last_known())
         .ok()
@@ -85,7 +85,7 @@ pub(super) fn last_apps(view: &View<'_>) -> Markup {
     section("last-known", "Apps, as last known", cards)
 }
 
-fn card(view: &View<'_>, app: &KnownApp, missing: &[String]) -> Markup {
+fn card(view: &View<'_>, app: &KnownApp, missing: &[String]) -> Html {
     let route = addresses::for_browser(&app.routes, view.host)
         .map(addresses::url)
         .next();

@@ -2,10 +2,10 @@
 
 use crate::boards::Level;
 use crate::place::link;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The head of a place: the link and name of the place above, its title, and its main buttons.
-pub(super) fn head(title: &str, above: Option<(&str, &str)>, beside: Markup) -> Markup {
+pub(super) fn head(title: &str, above: Option<(&str, &str)>, beside: Html) -> Html {
     html! {
         @if let Some((link, name)) = above { a.back href=(link) { (name) } }
         div.title #head { h1 tabindex="-1" { (title) } (beside) }
@@ -13,12 +13,12 @@ pub(super) fn head(title: &str, above: Option<(&str, &str)>, beside: Markup) -> 
 }
 
 /// A section with a heading.
-pub(super) fn section(id: &str, title: &str, content: Markup) -> Markup {
+pub(super) fn section(id: &str, title: &str, content: Html) -> Html {
     html! { section id=(id) { h2 { (title) } (content) } }
 }
 
 /// Links to the places below `base`: their last segments and names.
-pub(super) fn tabs(label: &str, base: &[&str], tabs: &[(&str, &str)], current: &str) -> Markup {
+pub(super) fn tabs(label: &str, base: &[&str], tabs: &[(&str, &str)], current: &str) -> Html {
     html! {
         nav.tabs aria-label=(label) {
             @for (segment, name) in tabs {
@@ -29,17 +29,17 @@ pub(super) fn tabs(label: &str, base: &[&str], tabs: &[(&str, &str)], current: &
 }
 
 /// A state with its colour.
-pub(super) fn state(level: Level, text: &str) -> Markup {
+pub(super) fn state(level: Level, text: &str) -> Html {
     html! { p class={ "state " (level.class()) } { (text) } }
 }
 
 /// An item of `dl.facts`.
-pub(super) fn fact(name: &str, value: &str) -> Markup {
+pub(super) fn fact(name: &str, value: &str) -> Html {
     html! { div { dt { (name) } dd { (value) } } }
 }
 
 /// Content that is shown on request.
-pub(super) fn fold(id: &str, summary: &str, content: Markup) -> Markup {
+pub(super) fn fold(id: &str, summary: &str, content: Html) -> Html {
     html! { details.fold id=(id) { summary { (summary) } div { (content) } } }
 }
 
@@ -55,7 +55,7 @@ pub(super) fn count(number: usize, noun: &str) -> String {
 }
 
 /// A message in which quoted commands are set as code, so that they are easy to copy.
-pub(super) fn with_commands(text: &str) -> Markup {
+pub(super) fn with_commands(text: &str) -> Html {
     let start = ["\"docker ", "\"bramble "]
         .into_iter()
         .filter_map(|command| text.find(command))

@@ -8,7 +8,7 @@ use crate::boards::size;
 use crate::lookups::Query;
 use crate::place::link;
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{BackupPlace, Snapshot};
 use serde_json::Value;
 
@@ -18,7 +18,7 @@ pub(super) struct VolumeBackups {
     /// The first place's before the second's, and the newest first.
     pub all: Vec<(BackupPlace, Snapshot)>,
     /// For each place that has not been read: why not.
-    pub notes: Vec<Markup>,
+    pub notes: Vec<Html>,
 }
 
 impl VolumeBackups {
@@ -50,7 +50,7 @@ impl VolumeBackups {
     }
 
     /// The field that chooses among them; none if there is no backup.
-    pub fn choice(&self, view: &View<'_>) -> Option<Markup> {
+    pub fn choice(&self, view: &View<'_>) -> Option<Html> {
         let option = |(place, one): &(BackupPlace, Snapshot)| {
             let text = joined(&[
                 &backups::time(view, one),
@@ -69,7 +69,7 @@ impl VolumeBackups {
 }
 
 /// The question if the volume has the path today.
-pub(crate) fn question(outlook: &Markup) -> Markup {
+pub(crate) fn question(outlook: &Html) -> Html {
     html! {
         div data-plan {
             p.note {
@@ -91,7 +91,7 @@ pub(super) fn folder(
     name: &str,
     (place, snapshot): &(BackupPlace, Snapshot),
     path: &[&str],
-) -> Markup {
+) -> Html {
     let href = |path: &[&str]| link(&[&["backups", "volume", name, &snapshot.id], path].concat());
     let listing = view.get::<Value>(Query::Folder(
         *place,
@@ -100,7 +100,7 @@ pub(super) fn folder(
         path.join("/"),
     ));
     let chosen = snapshot_field(*place, &snapshot.id);
-    let form = |to: &str, (id, class): (&str, &str), path: &[&str], content: Markup| {
+    let form = |to: &str, (id, class): (&str, &str), path: &[&str], content: Html| {
         let hidden = [("volume", name), ("snapshot", &chosen), ("path", &path.join("/"))];
         Target(to, &hidden).form(id, class, content)
     };

@@ -6,7 +6,7 @@ use crate::place::link;
 use crate::view::View;
 use management::api;
 use management::places::PlaceStatus;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Condition, Remedy, RemedyAction as Action, Service, SubjectKind};
 
 const LOSS_DISMISSED: &str = "The backups from before the loss expire as all others do. They may have the only copy of the missing files.";
@@ -64,7 +64,7 @@ fn is_on_subjects_place(action: Action) -> bool {
 }
 
 /// A place that shows a condition offers its remedy once. `is_at_subject`: the place is that of the condition's subject.
-pub(super) fn button(view: &View<'_>, condition: &Condition, is_at_subject: bool) -> Markup {
+pub(super) fn button(view: &View<'_>, condition: &Condition, is_at_subject: bool) -> Html {
     let remedy = condition
         .remedy
         .as_ref()
@@ -93,7 +93,7 @@ pub(super) fn id(condition: &Condition) -> String {
     )
 }
 
-fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Remedy) -> Option<Markup> {
+fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Remedy) -> Option<Html> {
     let (subject, id) = (&condition.subject, &id(condition));
     let to = |kind: &str| format!("/act/{kind}/{}", subject.id);
     Some(match action {
@@ -133,7 +133,7 @@ fn form(view: &View<'_>, condition: &Condition, Remedy { action, target }: &Reme
 }
 
 /// The choices for a volume that lacks the expected data. `node` is empty if the volume is gone.
-fn accept_data(id: &str, volume: &str, node: &str) -> Markup {
+fn accept_data(id: &str, volume: &str, node: &str) -> Html {
     let (question, action) = if node.is_empty() {
         (
             "Its apps start without their files. Any backups stay.",
@@ -152,7 +152,7 @@ fn accept_data(id: &str, volume: &str, node: &str) -> Markup {
 }
 
 /// The question before the backups that a restore has passed over may expire.
-fn release(view: &View<'_>, id: &str, volume: &str) -> Markup {
+fn release(view: &View<'_>, id: &str, volume: &str) -> Html {
     let held = match view.secrets() {
         Ok(secrets) => backups::settings(&secrets)
             .map(|labels| PlaceStatus::of_labels(labels).held)
@@ -174,7 +174,7 @@ fn release(view: &View<'_>, id: &str, volume: &str) -> Markup {
 }
 
 /// The form has the moves that the user saw.
-fn balance(view: &View<'_>, id: &str) -> Option<Markup> {
+fn balance(view: &View<'_>, id: &str) -> Option<Html> {
     let proposal = view.call(api::balance()).ok()?;
     let moves = proposal.awaiting_owner();
     let fields = html! {

@@ -7,10 +7,10 @@ use crate::names::Names;
 use crate::view::View;
 use ::apps::AppVolumes;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The form, whose first step only lists the volumes.
-pub(super) fn form(view: &View<'_>, app: &str) -> Markup {
+pub(super) fn form(view: &View<'_>, app: &str) -> Html {
     let means = html! { p { "Removes the app, and deletes the volumes that only it uses. You see their names first." } (amounts(view, app).unwrap_or_else(|note| note)) };
     let form = Target("/act/apps", &[("name", app)]).question(
         "delete-data-form",
@@ -21,7 +21,7 @@ pub(super) fn form(view: &View<'_>, app: &str) -> Markup {
 }
 
 /// The size and the last backup of each of the app's volumes.
-fn amounts(view: &View<'_>, app: &str) -> Result<Markup, Markup> {
+fn amounts(view: &View<'_>, app: &str) -> Result<Html, Html> {
     let status = view.call(api::apps(Some(app)))?.pop().unwrap_or_default();
     // Measuring reads the boards' disks, and a backup knows its size.
     let listed = match status.volumes.iter().any(|own| own.last_backup.is_none()) {
@@ -42,7 +42,7 @@ pub(crate) fn question(
     app: &str,
     volumes: &AppVolumes,
     outlook: &[management::RestoreNotice],
-) -> Markup {
+) -> Html {
     html! {
         div data-plan {
             @for sentence in volumes.consequences() { p.note { (names.say(&sentence)) } }

@@ -6,7 +6,7 @@ use super::parts::{fact, fold, head, section};
 use super::storage;
 use crate::lookups::Query;
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::settings::backup::SCHEDULE;
 use model::{BackupPlace, DiskState, Snapshot, Timestamp};
 use serde_json::Value;
@@ -15,13 +15,13 @@ use workflows::backup::schedule::USUAL_TIME;
 use workflows::backup::sheet::Sheet;
 
 /// A form for each kind of place.
-pub(super) fn choices(view: &View<'_>, which: BackupPlace) -> Markup {
+pub(super) fn choices(view: &View<'_>, which: BackupPlace) -> Html {
     let secrets = match view.secrets() {
         Ok(secrets) => secrets,
         Err(note) => return note,
     };
     let has_schedule = settings(&secrets).is_some_and(|labels| SCHEDULE.is_set(labels));
-    let form = |kind: &str, summary: &str, fields: Markup| {
+    let form = |kind: &str, summary: &str, fields: Html| {
         let fields = html! {
             (fields)
             (input("Key", "key").kind("password").hint("Only if this place already has backups"))
@@ -116,7 +116,7 @@ pub(super) fn choices(view: &View<'_>, which: BackupPlace) -> Markup {
 }
 
 /// The second step for an SFTP server: the user checks its key, and lets the cluster in.
-pub(crate) fn introduction(access: &Value, fingerprint: &str) -> Markup {
+pub(crate) fn introduction(access: &Value, fingerprint: &str) -> Html {
     html! {
         div data-plan {
             p { "Check that this is the server's host key: " code { (fingerprint) } }
@@ -129,7 +129,7 @@ pub(crate) fn introduction(access: &Value, fingerprint: &str) -> Markup {
 }
 
 /// The fields that offer the saved states of another cluster. `all`: the repository's snapshots, the oldest first.
-pub(super) fn offer(all: &[Snapshot], time: &dyn Fn(Timestamp) -> String) -> Markup {
+pub(super) fn offer(all: &[Snapshot], time: &dyn Fn(Timestamp) -> String) -> Html {
     let states = disaster_recovery::states(all).into_iter().map(|state| {
         (
             &state.id,
@@ -153,7 +153,7 @@ pub(super) fn offer(all: &[Snapshot], time: &dyn Fn(Timestamp) -> String) -> Mar
 }
 
 /// The last step of a cluster's restore, if the owner has to know something first.
-pub(crate) fn plan_of_restore(notes: &[String], request: &management::RestoreClusterRequest) -> Markup {
+pub(crate) fn plan_of_restore(notes: &[String], request: &management::RestoreClusterRequest) -> Html {
     html! {
         div.fields data-plan {
             @for note in notes { p { (note) } }
@@ -167,7 +167,7 @@ pub(crate) fn plan_of_restore(notes: &[String], request: &management::RestoreClu
 }
 
 /// The second step for a place that has another cluster's backups.
-pub(crate) fn choice_of_cluster(all: &[Snapshot], access: &Value, zone: &str) -> Markup {
+pub(crate) fn choice_of_cluster(all: &[Snapshot], access: &Value, zone: &str) -> Html {
     let time = |time: Timestamp| {
         time.in_tz(zone)
             .map(|time| time.strftime("%Y-%m-%d %H:%M").to_string())
@@ -183,7 +183,7 @@ pub(crate) fn choice_of_cluster(all: &[Snapshot], access: &Value, zone: &str) ->
 }
 
 /// The recovery sheet. `next`: the link that its button follows.
-pub(super) fn key(view: &View<'_>, next: &str) -> Markup {
+pub(super) fn key(view: &View<'_>, next: &str) -> Html {
     html! {
         (head("The key of your backups", ABOVE, html! {}))
         div.card {

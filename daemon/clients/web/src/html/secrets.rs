@@ -3,13 +3,13 @@
 use super::forms::{Target, input};
 use super::parts::section;
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Secret;
 use model::settings::login::{PREFIX, REGISTRY};
 
 const TO: &str = "/act/secrets";
 
-pub(super) fn tab(view: &View<'_>) -> Markup {
+pub(super) fn tab(view: &View<'_>) -> Html {
     let all = view.secrets();
     let list = |of_logins: bool| match &all {
         Ok(all) => list(view, all, of_logins),
@@ -21,7 +21,7 @@ pub(super) fn tab(view: &View<'_>) -> Markup {
         (input("User", "user").required())
         (input("Password or token", "password").kind("password").required())
     };
-    let form = |id: &str, fields: Markup, button| html! { @if view.may_deploy() { div.card { (Target(TO, &[]).fields(id, fields, button)) } } };
+    let form = |id: &str, fields: Html, button| html! { @if view.may_deploy() { div.card { (Target(TO, &[]).fields(id, fields, button)) } } };
     html! {
         (section("secrets", "Secrets", html! {
             p.quiet { "A compose file names a secret with " code { "external: true" } ". Its value cannot be read here again." }
@@ -40,7 +40,7 @@ fn label<'a>(secret: &'a Secret, name: &str) -> Option<&'a str> {
     secret.spec.labels.as_ref()?.get(name).map(String::as_str)
 }
 
-fn list(view: &View<'_>, all: &[Secret], of_logins: bool) -> Markup {
+fn list(view: &View<'_>, all: &[Secret], of_logins: bool) -> Html {
     // Those of backups, stores and apps are managed in their own places.
     let is_users = |secret: &&Secret| {
         model::BackupPlace::of_secret(&secret.spec.name).is_none()

@@ -11,14 +11,14 @@ use crate::place::{file_link, link};
 use crate::view::View;
 use apps::ready::Field;
 use management::{ShareReport, ShareStatus, api};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Condition, ConditionKind, ShareProtocol, ShareTrial, Subject};
 use workflows::share::{compose_example, faults, hints, outcome, protocol, state};
 
 const TO: &str = "/act/shares";
 
 /// All shares, or the note to show in their place. A leader of the previous release has none.
-pub(super) fn all(view: &View<'_>) -> Result<Vec<ShareStatus>, Markup> {
+pub(super) fn all(view: &View<'_>) -> Result<Vec<ShareStatus>, Html> {
     match (view.ask)(Query::Api(api::shares().uri)) {
         Some(Err(error)) if pending::is_absence(&error) => Ok(Vec::new()),
         _ => view.call(api::shares()),
@@ -32,7 +32,7 @@ pub(super) fn is_about_shares(condition: &Condition) -> bool {
     )
 }
 
-fn state_of(share: &ShareStatus) -> Markup {
+fn state_of(share: &ShareStatus) -> Html {
     let level = if !share.faults.is_empty() {
         Level::Bad
     } else if share.users.is_empty() && !share.has_backups {
@@ -44,7 +44,7 @@ fn state_of(share: &ShareStatus) -> Markup {
 }
 
 /// The list of shares, and the form that adds one.
-pub(super) fn list(view: &View<'_>) -> Markup {
+pub(super) fn list(view: &View<'_>) -> Html {
     let row = |share: &ShareStatus| {
         let users: Vec<&str> = share.users.iter().map(|app| view.title(app)).collect();
         html! {
@@ -72,7 +72,7 @@ pub(super) fn list(view: &View<'_>) -> Markup {
 }
 
 /// The fields that both adding and changing have.
-fn settings(share: &ShareStatus) -> Markup {
+fn settings(share: &ShareStatus) -> Html {
     let of_password = if share.has_password {
         "Leave it empty to keep the password."
     } else {
@@ -94,7 +94,7 @@ fn settings(share: &ShareStatus) -> Markup {
     }
 }
 
-pub(super) fn place(view: &View<'_>, apps: &[App<'_>], share: &ShareStatus) -> Markup {
+pub(super) fn place(view: &View<'_>, apps: &[App<'_>], share: &ShareStatus) -> Html {
     let name = share.name.as_str();
     let is_own = |condition: &Condition| condition.subject == Subject::volume(name);
     let files = html! { @if view.is_admin() { a.button.first href=(file_link(name, "", &[])) { "Files" } } };
@@ -123,7 +123,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], share: &ShareStatus) -> M
     }
 }
 
-fn actions(share: &ShareStatus) -> Markup {
+fn actions(share: &ShareStatus) -> Html {
     let hidden = [("name", share.name.as_str())];
     let target = Target(TO, &hidden);
     let check =
@@ -143,7 +143,7 @@ fn actions(share: &ShareStatus) -> Markup {
 }
 
 /// What each board has found.
-pub(crate) fn results(report: &ShareReport) -> Markup {
+pub(crate) fn results(report: &ShareReport) -> Html {
     let level = |trial: &ShareTrial| match (&trial.fault, &trial.skipped) {
         (Some(_), _) => Level::Bad,
         (None, Some(_)) => Level::Quiet,
@@ -158,7 +158,7 @@ pub(crate) fn results(report: &ShareReport) -> Markup {
 }
 
 /// The choice of a ready app's library. `previous`: the answer of the installed app, which is empty for the app's own volume.
-pub(super) fn library(view: &View<'_>, field: &Field, previous: Option<&str>) -> Markup {
+pub(super) fn library(view: &View<'_>, field: &Field, previous: Option<&str>) -> Html {
     let shares = all(view).unwrap_or_default();
     let usual = field.default.as_deref().unwrap_or_default();
     let mut choices: Vec<(&str, String)> = Vec::new();

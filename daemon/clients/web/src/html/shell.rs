@@ -1,9 +1,9 @@
 //! The page before sign-in. It reveals only the cluster's name.
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 /// `edition`: the version of the page's assets. `encrypted`: the page's HTTPS URL, if this board serves HTTPS.
-pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Markup {
+pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" data-edition=(edition) {
@@ -30,7 +30,7 @@ pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Marku
     }
 }
 
-fn sign_in(name: &str, encrypted: Option<&str>) -> Markup {
+fn sign_in(name: &str, encrypted: Option<&str>) -> Html {
     html! {
         form.fields method="post" action="/login" {
             img src="/icon.svg" alt="";

@@ -5,7 +5,7 @@ use super::parts::{self, fold};
 use crate::boards::Level;
 use crate::view::View;
 use management::{AppSleep, AppStatus, api};
-use maud::{Markup, html};
+use maud::{Html, html};
 use spec::SleepLabel;
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 const IDLE_TIMES: [u32; 5] = [300, SleepLabel::DEFAULT_SECONDS, 3600, 4 * 3600, 86_400];
 
 /// The state of an app or of one of its services. Sleeping tasks count as running, so only the app's status tells them apart.
-pub(super) fn state(status: Option<&AppStatus>, level: Level, text: &str) -> Markup {
+pub(super) fn state(status: Option<&AppStatus>, level: Level, text: &str) -> Html {
     let is_asleep = level == Level::Well && status.is_some_and(AppStatus::is_asleep);
     match is_asleep {
         true => parts::state(Level::Quiet, "sleeping"),
@@ -22,14 +22,14 @@ pub(super) fn state(status: Option<&AppStatus>, level: Level, text: &str) -> Mar
 }
 
 /// The same for an app whose status is not at hand.
-pub(super) fn state_in(view: &View<'_>, app: &str, level: Level, text: &str) -> Markup {
+pub(super) fn state_in(view: &View<'_>, app: &str, level: Level, text: &str) -> Html {
     let mut services = view.state.services.iter();
     let may_sleep = services.any(|one| one.app() == app && SleepLabel::of(&one.spec.labels).is_some());
     let found = may_sleep.then(|| view.call(api::apps(Some(app))).unwrap_or_default());
     state(found.unwrap_or_default().first(), level, text)
 }
 
-pub(super) fn switch(target: Target<'_>, status: &AppStatus) -> Markup {
+pub(super) fn switch(target: Target<'_>, status: &AppStatus) -> Html {
     let content = match ::apps::sleep_refusal(status) {
         Some(refusal) => html! { p { (refusal) } },
         None => target.fields(
@@ -41,7 +41,7 @@ pub(super) fn switch(target: Target<'_>, status: &AppStatus) -> Markup {
     fold("sleep-app", "Sleep …", content)
 }
 
-fn fields(current: Option<u32>) -> Markup {
+fn fields(current: Option<u32>) -> Html {
     let value = |seconds: u32| format!("{seconds}s");
     let times: BTreeSet<u32> = IDLE_TIMES.into_iter().chain(current).collect();
     let times: Vec<(String, String)> = times

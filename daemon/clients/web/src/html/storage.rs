@@ -10,12 +10,12 @@ use crate::order;
 use crate::place::link;
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{DataDisk, DiskState, SubjectKind};
 
 const FORGOTTEN: &str = "Only for a disk that is gone for good. The cluster stops waiting for it.";
 
-pub(super) fn place(view: &View<'_>, apps: &[App<'_>]) -> Markup {
+pub(super) fn place(view: &View<'_>, apps: &[App<'_>]) -> Html {
     html! {
         (head("Storage", None, html! {}))
         (conditions::section(view, "attention", true, &|condition| condition.subject.kind == SubjectKind::Volume || shares::is_about_shares(condition)))
@@ -28,7 +28,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>]) -> Markup {
     }
 }
 
-fn volumes(view: &View<'_>, apps: &[App<'_>]) -> Markup {
+fn volumes(view: &View<'_>, apps: &[App<'_>]) -> Html {
     let mut all = match volume::all(view) {
         Ok(all) => all,
         Err(note) => return note,
@@ -58,7 +58,7 @@ fn volumes(view: &View<'_>, apps: &[App<'_>]) -> Markup {
     }
 }
 
-fn cards(view: &View<'_>) -> Markup {
+fn cards(view: &View<'_>) -> Html {
     html! {
         ul.rows {
             @for board in boards::all(view.state) {
@@ -74,7 +74,7 @@ fn cards(view: &View<'_>) -> Markup {
 }
 
 /// The question before a missing disk is given up.
-pub(super) fn forgetting(view: &View<'_>, id: &str, node: &str, disk: &str) -> Markup {
+pub(super) fn forgetting(view: &View<'_>, id: &str, node: &str, disk: &str) -> Html {
     let volumes = discard::lost_volumes(view, &|copy| copy.data_disk.as_deref() == Some(disk));
     Target(&format!("/act/disks/{node}"), &[("disk", disk)]).discard(
         id,
@@ -85,13 +85,13 @@ pub(super) fn forgetting(view: &View<'_>, id: &str, node: &str, disk: &str) -> M
 }
 
 /// The boards' disks, without those that they start from.
-pub(super) fn data_disks(view: &View<'_>) -> Result<Vec<DataDisk>, Markup> {
+pub(super) fn data_disks(view: &View<'_>) -> Result<Vec<DataDisk>, Html> {
     let mut disks = view.call(api::disks())?.disks;
     disks.retain(|disk| disk.state != DiskState::System);
     Ok(disks)
 }
 
-fn disks(view: &View<'_>) -> Markup {
+fn disks(view: &View<'_>) -> Html {
     html! {
         @match data_disks(view) {
             Ok(disks) if disks.is_empty() => { p.none { "Plug a USB or NVMe disk into a board, and it appears here. Disks last longer than cards." } }
@@ -101,7 +101,7 @@ fn disks(view: &View<'_>) -> Markup {
     }
 }
 
-fn disk(view: &View<'_>, disk: &DataDisk) -> Markup {
+fn disk(view: &View<'_>, disk: &DataDisk) -> Html {
     let level = match disk.state {
         DiskState::Missing | DiskState::Failed => Level::Bad,
         _ if disk.health.problem().is_some() => Level::Warm,

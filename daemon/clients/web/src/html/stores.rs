@@ -8,11 +8,11 @@ use crate::boards::size;
 use crate::view::View;
 use management::api;
 use management::catalog::{KNOWN_STORES, StoreStatus};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const TO: &str = "/act/stores";
 
-pub(super) fn place(view: &View<'_>) -> Markup {
+pub(super) fn place(view: &View<'_>) -> Html {
     html! {
         (head("Stores", ABOVE, html! {}))
         p.quiet { "A store adds its apps to the catalog. The cluster contacts only the stores that an administrator has added." }
@@ -28,7 +28,7 @@ pub(super) fn place(view: &View<'_>) -> Markup {
     }
 }
 
-fn row(view: &View<'_>, store: &StoreStatus) -> Markup {
+fn row(view: &View<'_>, store: &StoreStatus) -> Html {
     let name = store.name.as_str();
     let skipped = html! { @for app in &store.skipped { p { b { (app.name) } ": " (app.reason) } } };
     let means =
@@ -59,7 +59,7 @@ fn row(view: &View<'_>, store: &StoreStatus) -> Markup {
     }
 }
 
-fn offers(added: &[StoreStatus]) -> Markup {
+fn offers(added: &[StoreStatus]) -> Html {
     let missing: Vec<_> = KNOWN_STORES
         .iter()
         .filter(|known| added.iter().all(|store| store.name != known.name))

@@ -5,7 +5,7 @@ use crate::boards::{Board, Level};
 use crate::conditions::level;
 use crate::rows::Row;
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Condition, Notice};
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ pub(super) struct Concern {
 }
 
 /// A link to what needs attention, or a note that all boards are healthy. `is_silent`: the cluster is unreachable.
-pub(super) fn summary(is_silent: bool, concern: Option<Concern>, boards: usize) -> Markup {
+pub(super) fn summary(is_silent: bool, concern: Option<Concern>, boards: usize) -> Html {
     match concern {
         _ if is_silent => state(Level::Warm, &html! { "The cluster does not answer" }),
         Some(Concern { level, text, place }) => state(level, &html! { a href=(place) { (text) } }),
@@ -90,7 +90,7 @@ fn concern_of(
     })
 }
 
-fn state(level: Level, text: &Markup) -> Markup {
+fn state(level: Level, text: &Html) -> Html {
     html! { p class={ "state " (level.class()) } role="status" { (text) } }
 }
 

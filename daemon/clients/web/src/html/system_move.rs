@@ -6,7 +6,7 @@ use super::parts::{head, with_commands};
 use crate::place::link;
 use crate::view::View;
 use management::{SystemMovePlan, api};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{DataDisk, DiskState, Node, Protocol};
 
 /// The address of the choice of a disk.
@@ -14,7 +14,7 @@ pub(super) fn address(node: &str) -> String {
     link(&["boards", node, "move-system"])
 }
 
-pub(super) fn place(view: &View<'_>, node: &Node, device: Option<&str>) -> Markup {
+pub(super) fn place(view: &View<'_>, node: &Node, device: Option<&str>) -> Html {
     let (id, name) = (node.id.as_str(), &node.description.hostname);
     html! {
         (head(&format!("Move {name} to another disk"), Some((&link(&["boards", id]), name)), html! {}))
@@ -26,7 +26,7 @@ pub(super) fn place(view: &View<'_>, node: &Node, device: Option<&str>) -> Marku
     }
 }
 
-fn choice(view: &View<'_>, node: &Node, chosen: Option<&str>) -> Result<Markup, Markup> {
+fn choice(view: &View<'_>, node: &Node, chosen: Option<&str>) -> Result<Html, Html> {
     let (id, all) = (node.id.as_str(), view.call(api::disks())?);
     let is_offered = |disk: &&DataDisk| disk.node_id == id && disk.state != DiskState::System;
     let disks = all.disks.iter().filter(is_offered);
@@ -56,7 +56,7 @@ fn choice(view: &View<'_>, node: &Node, chosen: Option<&str>) -> Result<Markup, 
     })
 }
 
-fn question(view: &View<'_>, node: &Node, plan: &SystemMovePlan) -> Markup {
+fn question(view: &View<'_>, node: &Node, plan: &SystemMovePlan) -> Html {
     if let Some(refusal) = &plan.refusal {
         return html! { p.note { (with_commands(refusal)) } };
     }

@@ -4,12 +4,12 @@ use super::devices::TO;
 use super::forms::{Target, input};
 use crate::lookups::Query;
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::settings::ROUTES_TOKENS;
 use model::sign_in::{TOKEN_USAGE, Token};
 use model::{Cluster, Hidden};
 
-pub(super) fn list_and_form(view: &View<'_>) -> Markup {
+pub(super) fn list_and_form(view: &View<'_>) -> Html {
     let tokens = match view.get::<Cluster>(Query::api("/swarm")) {
         Ok(cluster) => ROUTES_TOKENS.get(&cluster.spec).unwrap_or_default(),
         Err(note) => return note,
@@ -30,7 +30,7 @@ pub(super) fn list_and_form(view: &View<'_>) -> Markup {
     }
 }
 
-fn row(view: &View<'_>, token: &Token) -> Markup {
+fn row(view: &View<'_>, token: &Token) -> Html {
     let id = format!("token-{:.12}", token.hash);
     html! {
         li.row {
@@ -44,6 +44,6 @@ fn row(view: &View<'_>, token: &Token) -> Markup {
 }
 
 /// The secret of a new token.
-pub(crate) fn created(secret: &Hidden<String>) -> Markup {
+pub(crate) fn created(secret: &Hidden<String>) -> Html {
     html! { div data-done { p { code { (secret.reveal()) } } p { (TOKEN_USAGE) } } }
 }

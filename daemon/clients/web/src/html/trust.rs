@@ -3,7 +3,7 @@
 use super::parts::{fold, head};
 use crate::addresses::{for_browser, url};
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::https::{AUTHORITY_PATH, Source};
 
 /// Each device's ID for the script, its name, and its steps after the download.
@@ -61,7 +61,7 @@ const DEVICES: [(&str, &str, &[&str]); 6] = [
 ];
 
 /// Hidden until the script finds that this browser would warn.
-pub(super) fn note() -> Markup {
+pub(super) fn note() -> Html {
     html! {
         div.note.calm #untrusted data-note="trust" hidden {
             p { "This device does not trust the cluster's certificates yet, so apps open without encryption or with a warning." }
@@ -70,7 +70,7 @@ pub(super) fn note() -> Markup {
     }
 }
 
-pub(super) fn place(view: &View<'_>) -> Markup {
+pub(super) fn place(view: &View<'_>) -> Html {
     let https = view.state.https.as_ref();
     let routes = https
         .into_iter()

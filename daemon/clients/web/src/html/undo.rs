@@ -6,10 +6,10 @@ use crate::boards::size;
 use crate::names::Names;
 use crate::view::View;
 use management::{RestoreNotice, RestoreNoticeKind, Undoable, api};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The list, if there is anything to undo.
-pub(super) fn list(view: &View<'_>) -> Markup {
+pub(super) fn list(view: &View<'_>) -> Html {
     if !view.is_admin() {
         return html! {};
     }
@@ -25,7 +25,7 @@ pub(super) fn list(view: &View<'_>) -> Markup {
     )
 }
 
-fn card(view: &View<'_>, action: &Undoable) -> Markup {
+fn card(view: &View<'_>, action: &Undoable) -> Html {
     let id = |form: &str| format!("{form}-{}", action.id);
     let hidden = [("id", action.id.as_str())];
     let target = Target("/act/storage", &hidden);
@@ -58,7 +58,7 @@ fn card(view: &View<'_>, action: &Undoable) -> Markup {
 }
 
 /// The sentences of a question that say how many files go, and whether those can come back.
-pub(crate) fn outlook(names: &Names, notices: &[RestoreNotice]) -> Markup {
+pub(crate) fn outlook(names: &Names, notices: &[RestoreNotice]) -> Html {
     html! {
         @for notice in notices {
             @let text = names.say(&notice.notice());

@@ -3,12 +3,12 @@
 use super::parts::head;
 use crate::update::{LATEST, Progress};
 use crate::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Condition, ConditionKind};
 use workflows::update::Plan;
 
 /// The place for administrators. `own`: the update that this board is performing, or has failed to hand over.
-pub(crate) fn place(view: &View<'_>, own: Option<&Progress>) -> Markup {
+pub(crate) fn place(view: &View<'_>, own: Option<&Progress>) -> Html {
     let of_managers = Progress::of_operation(&view.state.operations, &view.state.nodes);
     let running = of_managers.as_ref().filter(|progress| progress.ended.is_none());
     let last = running.or(own).or(of_managers.as_ref());
@@ -30,7 +30,7 @@ pub(crate) fn place(view: &View<'_>, own: Option<&Progress>) -> Markup {
     }
 }
 
-fn progress(progress: &Progress) -> Markup {
+fn progress(progress: &Progress) -> Html {
     html! {
         @match &progress.ended {
             None => p { "To version " (progress.version) ", one board after the other. You can close this window." },
@@ -46,7 +46,7 @@ fn progress(progress: &Progress) -> Markup {
     }
 }
 
-fn latest(release: Option<&Condition>) -> Markup {
+fn latest(release: Option<&Condition>) -> Html {
     html! {
         form.fields #latest method="post" action="/update" {
             @if let Some(release) = release { p { (release.message) "." } }
@@ -57,7 +57,7 @@ fn latest(release: Option<&Condition>) -> Markup {
     }
 }
 
-fn form() -> Markup {
+fn form() -> Html {
     html! {
         form.fields #update method="post" action="/update" {
             p { "A bundle is a system image for your boards, built by " code { "image/bundle" } "." }
@@ -70,11 +70,11 @@ fn form() -> Markup {
 }
 
 /// The effects of an update.
-pub(crate) fn plan(plan: &Plan) -> Markup {
+pub(crate) fn plan(plan: &Plan) -> Html {
     html! { div data-plan { (steps(plan)) } }
 }
 
-fn steps(plan: &Plan) -> Markup {
+fn steps(plan: &Plan) -> Html {
     let skipped = html! { @for sentence in &plan.skipped { p.note { (sentence) } } };
     if plan.boards.is_empty() {
         let other = if plan.skipped.is_empty() { "" } else { "other " };

@@ -10,7 +10,7 @@ use crate::place::link;
 use crate::view::View;
 use apps::upstream::Conflict;
 use apps::{Check, Field, Source, Version};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
 const EDITS: [(&str, &str); 4] = [
@@ -21,7 +21,7 @@ const EDITS: [(&str, &str); 4] = [
 ];
 
 /// Nothing for an app whose file is the owner's own.
-pub(super) fn section(view: &View<'_>, name: &str) -> Markup {
+pub(super) fn section(view: &View<'_>, name: &str) -> Html {
     let versions: Vec<Version> = view.get(Query::Versions(name.to_owned())).unwrap_or_default();
     let source = Version::current(&versions).map(|version| &version.source);
     let Some((source, base)) = source.and_then(|source| Some((source, source.base.as_ref()?))) else {
@@ -46,7 +46,7 @@ pub(super) fn section(view: &View<'_>, name: &str) -> Markup {
     )
 }
 
-pub(crate) fn conflicts(all: &[Conflict]) -> Markup {
+pub(crate) fn conflicts(all: &[Conflict]) -> Html {
     html! {
         p.note { "The newer file changes lines that you have edited. Choose a side under “Your edits”, and look again." }
         @for conflict in all {
@@ -60,7 +60,7 @@ pub(crate) fn conflicts(all: &[Conflict]) -> Markup {
 }
 
 /// The plan can be applied once no volume is `unsaved`, or if the user does without a backup.
-pub(crate) fn plan(check: &Check, installed: &Source, unsaved: &[String], form: &Fields) -> Markup {
+pub(crate) fn plan(check: &Check, installed: &Source, unsaved: &[String], form: &Fields) -> Html {
     if check.is_ready() && !check.changes_anything() {
         return html! { div data-plan { p.note.calm { (check.name) " has the newest file." } } };
     }
@@ -83,7 +83,7 @@ pub(crate) fn plan(check: &Check, installed: &Source, unsaved: &[String], form: 
 }
 
 /// Fields for the variables that the newer file asks for. Answered fields stay, so that the next request has them too.
-fn questions(check: &Check, form: &Fields) -> Markup {
+fn questions(check: &Check, form: &Fields) -> Html {
     let asked = check.problems.iter().filter_map(|problem| match &problem.field {
         Field::Variable(name) => Some(name.as_str()),
         _ => None,
@@ -98,7 +98,7 @@ fn questions(check: &Check, form: &Fields) -> Markup {
 }
 
 /// The passwords cannot be read again.
-pub(crate) fn applied(check: &Check, version: u32, passwords: &[(String, String)]) -> Markup {
+pub(crate) fn applied(check: &Check, version: u32, passwords: &[(String, String)]) -> Html {
     html! {
         div.card data-done {
             h3 { "Version " (version) " has the newest file" }

@@ -4,12 +4,12 @@ use super::forms::{Target, input};
 use super::parts::{fact, fold, section, with_commands};
 use crate::view::View;
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::ups::{UpsReading, UpsStatus};
 
 const TARGET: Target<'static> = Target("/act/ups", &[]);
 
-pub(super) fn tab(view: &View<'_>) -> Markup {
+pub(super) fn tab(view: &View<'_>) -> Html {
     let content = match view.call(api::ups()) {
         Ok(status) => html! {
             p.quiet {
@@ -29,7 +29,7 @@ pub(super) fn tab(view: &View<'_>) -> Markup {
     section("ups", "UPS", content)
 }
 
-fn watched(view: &View<'_>, address: &str, status: &UpsStatus) -> Markup {
+fn watched(view: &View<'_>, address: &str, status: &UpsStatus) -> Html {
     let state = status.reading.as_ref().map(ToString::to_string);
     let state = state.or_else(|| status.error.clone());
     let is_empty = |reading: &UpsReading| reading.has("OB") && (reading.has("LB") || reading.has("FSD"));
@@ -49,7 +49,7 @@ fn watched(view: &View<'_>, address: &str, status: &UpsStatus) -> Markup {
     }
 }
 
-fn form(status: &UpsStatus) -> Markup {
+fn form(status: &UpsStatus) -> Html {
     let address = input("NUT server", "address")
         .value(status.address.as_deref().unwrap_or_default())
         .example("nas.local")

@@ -7,7 +7,7 @@ use crate::boards::{share, size};
 use crate::place::link;
 use crate::view::View;
 use management::{ClusterUsage, UsageOfApp, UsageOfBoard, api};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::usage_history::{Measure, Period, SeriesKind};
 use workflows::usage::{largest_apps, room};
 
@@ -24,7 +24,7 @@ pub(super) fn current(view: &View<'_>) -> ClusterUsage {
 }
 
 /// All boards and apps, as `bramble top` lists them.
-pub(super) fn place(view: &View<'_>) -> Markup {
+pub(super) fn place(view: &View<'_>) -> Html {
     html! {
         (head("Usage", boards::ABOVE, html! {}))
         @match view.call(api::usage()) {
@@ -57,7 +57,7 @@ fn app_cells(app: &UsageOfApp) -> [String; 4] {
     workflows::usage::app_cells(app).map(|cell| if cell == size(0) { "none".to_owned() } else { cell })
 }
 
-fn tables(view: &View<'_>, usage: &ClusterUsage) -> Markup {
+fn tables(view: &View<'_>, usage: &ClusterUsage) -> Html {
     let boards = usage.boards.iter().map(|board| {
         (
             link(&["boards", board.id.as_str()]),
@@ -80,7 +80,7 @@ fn tables(view: &View<'_>, usage: &ClusterUsage) -> Markup {
     }
 }
 
-fn table(columns: [&str; 4], rows: Vec<Row<'_>>) -> Markup {
+fn table(columns: [&str; 4], rows: Vec<Row<'_>>) -> Html {
     html! {
         div.card {
             table.usage {
@@ -96,7 +96,7 @@ fn table(columns: [&str; 4], rows: Vec<Row<'_>>) -> Markup {
 }
 
 /// An app's figures now and over a period.
-pub(super) fn tab(view: &View<'_>, name: &str, period: Period) -> Markup {
+pub(super) fn tab(view: &View<'_>, name: &str, period: Period) -> Html {
     let usage = current(view);
     html! {
         @if let Some(app) = usage.apps.iter().find(|app| app.name == name) {

@@ -9,7 +9,7 @@ use crate::lookups::Query;
 use crate::place::{file_link, link};
 use crate::view::{View, unavailable};
 use management::api;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{CARD, ConditionKind, DiskState, Node, NodeState, REPLICATED, Subject, Volume, VolumeStatus};
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -36,7 +36,7 @@ fn plain(volume: &Volume) -> &str {
 }
 
 /// The volume that a listed or a plain name stands for, and the place of its files.
-pub(super) fn files_of(view: &View<'_>, name: &str) -> Option<Result<Place, Markup>> {
+pub(super) fn files_of(view: &View<'_>, name: &str) -> Option<Result<Place, Html>> {
     let all = match view.get::<Volumes>(Query::api("/volumes")) {
         Ok(listed) => listed.volumes?,
         Err(note) => return Some(Err(note)),
@@ -62,7 +62,7 @@ pub(super) fn listed_name(view: &View<'_>, board: &str, name: &str) -> String {
 }
 
 /// All volumes except shares, or the note to show in their place.
-pub(super) fn all(view: &View<'_>) -> Result<Vec<Listed>, Markup> {
+pub(super) fn all(view: &View<'_>) -> Result<Vec<Listed>, Html> {
     let measured = view.get::<Volumes>(Query::Slow("/system/df?type=volume".to_owned()));
     let measured = measured
         .ok()
@@ -167,9 +167,9 @@ impl Listed {
     }
 }
 
-pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Markup> {
+pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Html> {
     let above = Some(("#/storage", "Storage"));
-    let waiting = |note: Markup| Some(html! { (head(&view.volume_name(name), above, html! {})) (note) });
+    let waiting = |note: Html| Some(html! { (head(&view.volume_name(name), above, html! {})) (note) });
     let shares = shares::all(view);
     if let Some(share) = shares.iter().flatten().find(|share| share.name == name) {
         return Some(shares::place(view, apps, share));
@@ -209,7 +209,7 @@ pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Mar
     })
 }
 
-fn actions(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> Markup {
+fn actions(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> Html {
     let (name, status) = (plain(&one.volume), &one.status);
     let board = if one.is_replicated() { "" } else { &status.board };
     let node = Node::named(&view.state.nodes, board).filter(|_| !board.is_empty());
@@ -259,7 +259,7 @@ fn actions(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> M
 }
 
 /// The fields of a move: the places that a volume can go to, and the volumes that its users need on the same board.
-fn destinations(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> Markup {
+fn destinations(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> Html {
     let disks = storage::data_disks(view).unwrap_or_default();
     let mut places: Vec<(String, String)> = Vec::new();
     for node in view

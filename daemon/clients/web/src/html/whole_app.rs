@@ -10,12 +10,12 @@ use crate::place::link;
 use crate::view::View;
 use management::{AppStatus, AppVolume, RecoveryOffer};
 use management::{RestoreNotice, api};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{CARD, DiskState, Node, NodeState};
 
 const TO: &str = "/act/app";
 
-pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
+pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Html {
     let status = match view.call(api::apps(Some(app.name))).map(|mut all| all.pop()) {
         Ok(Some(status)) => status,
         Ok(None) => return html! {},
@@ -54,7 +54,7 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
 }
 
 /// Running tasks may be the old ones: an update holds the new tasks back, or has gone back.
-fn update(status: &AppStatus) -> Markup {
+fn update(status: &AppStatus) -> Html {
     html! {
         @if let Some(id) = &status.update {
             p.note.calm { "An update is under way: " a href=(link(&["activity", "operation", id.as_str()])) { "see its progress" } "." }
@@ -89,7 +89,7 @@ fn mixture(view: &View<'_>, status: &AppStatus) -> String {
     )
 }
 
-pub(super) fn repeat_restore(view: &View<'_>, status: &AppStatus, id: &str) -> Markup {
+pub(super) fn repeat_restore(view: &View<'_>, status: &AppStatus, id: &str) -> Html {
     let app = status.app.name.as_str();
     let loss = format!(
         "All changes to {} since {} are lost.",
@@ -99,7 +99,7 @@ pub(super) fn repeat_restore(view: &View<'_>, status: &AppStatus, id: &str) -> M
     Target(super::backups::TO, &[("app", app)]).confirm(id, &loss, ("repeat-restore", "Repeat the restore"))
 }
 
-fn proof(view: &View<'_>, status: &AppStatus) -> Markup {
+fn proof(view: &View<'_>, status: &AppStatus) -> Html {
     let buttons = [("run", "Back up now"), ("rehearse", "Rehearse a restore")];
     let summary = management::Rehearsals::summary(status.app.rehearsals.as_ref(), &|time| {
         format!("on {}", view.time(time))
@@ -122,7 +122,7 @@ fn place(view: &View<'_>, volume: &AppVolume) -> String {
     ])
 }
 
-fn run_buttons(target: Target<'_>, status: &AppStatus) -> Markup {
+fn run_buttons(target: Target<'_>, status: &AppStatus) -> Html {
     let (start, stop) = (("start", "Start the app"), ("stop", "Stop the app"));
     let buttons = match (status.services.len(), status.containers.len()) {
         _ if status.app.spec.is_stopped => vec![start],
@@ -143,7 +143,7 @@ fn boards<'a>(view: &View<'a>) -> impl Iterator<Item = &'a Node> {
     ready.into_iter()
 }
 
-fn choice(label: &str, places: &[(String, String)]) -> Markup {
+fn choice(label: &str, places: &[(String, String)]) -> Html {
     let places: Vec<(&str, &str)> = places
         .iter()
         .map(|(value, text)| (value.as_str(), text.as_str()))
@@ -152,7 +152,7 @@ fn choice(label: &str, places: &[(String, String)]) -> Markup {
 }
 
 /// `full` names a board that lacks space, and so is the last choice.
-pub(super) fn moving(view: &View<'_>, app: &str, id: &str, full: Option<&str>) -> Markup {
+pub(super) fn moving(view: &View<'_>, app: &str, id: &str, full: Option<&str>) -> Html {
     let disks = storage::data_disks(view).unwrap_or_default();
     let mut places = Vec::new();
     let mut nodes: Vec<&Node> = boards(view).collect();
@@ -195,7 +195,7 @@ pub(super) fn moving(view: &View<'_>, app: &str, id: &str, full: Option<&str>) -
     )
 }
 
-fn protection(view: &View<'_>, target: Target<'_>, status: &AppStatus) -> Markup {
+fn protection(view: &View<'_>, target: Target<'_>, status: &AppStatus) -> Html {
     let local = status
         .volumes
         .iter()
@@ -214,7 +214,7 @@ fn protection(view: &View<'_>, target: Target<'_>, status: &AppStatus) -> Markup
 }
 
 /// The gentle remedy for one app that has lost a board, and behind it the recovery.
-pub(super) fn giving_up(view: &View<'_>, status: &AppStatus, id: &str) -> Markup {
+pub(super) fn giving_up(view: &View<'_>, status: &AppStatus, id: &str) -> Html {
     html! {
         p { (view.title(&status.app.name)) " waits for " (status.lost_boards.join(" and ")) ". If you can, switch the board on, or plug its disk back in." }
         (fold(id, lost::GONE, recovery(view, status, &format!("{id}-form"))))
@@ -222,7 +222,7 @@ pub(super) fn giving_up(view: &View<'_>, status: &AppStatus, id: &str) -> Markup
 }
 
 /// The open question before an app continues on another board.
-pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup {
+pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Html {
     let (lost, offers) = (status.lost_boards.join(" and "), status.recovery_offers());
     let lacks_backup = |volume: &AppVolume| volume.last_backup.is_none() && volume.second_backup.is_none();
     let unsaved = status
@@ -273,7 +273,7 @@ pub(super) fn recovery(view: &View<'_>, status: &AppStatus, id: &str) -> Markup 
 }
 
 /// The question before an app continues without its newest backups.
-pub(crate) fn passed_over_question(names: &Names, notices: &[RestoreNotice]) -> Markup {
+pub(crate) fn passed_over_question(names: &Names, notices: &[RestoreNotice]) -> Html {
     html! {
         div.fields data-plan {
             p.note { "The app can't continue from its newest backups. They are kept, and you can get their files under Backups." }
@@ -284,7 +284,7 @@ pub(crate) fn passed_over_question(names: &Names, notices: &[RestoreNotice]) -> 
 }
 
 /// The first place's backups need no mention if they are the only ones.
-fn backup_choice(view: &View<'_>, offers: &[RecoveryOffer]) -> Markup {
+fn backup_choice(view: &View<'_>, offers: &[RecoveryOffer]) -> Html {
     let option = |offer: &RecoveryOffer| {
         let time = offer.time().map(|time| view.time(time)).unwrap_or_default();
         (

@@ -37,7 +37,7 @@ pub(super) struct Fake {
 
 /// Counts down; false if nothing is left.
 fn take_one(left: &AtomicUsize) -> bool {
-    left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1))
+    left.try_update(SeqCst, SeqCst, |left| left.checked_sub(1))
         .is_ok()
 }
 

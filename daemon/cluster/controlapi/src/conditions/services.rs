@@ -155,7 +155,7 @@ fn replica<'a>(cluster: &ClusterView, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
     let is_current = has_failed(status) || (newest.is_wanted() && !status.state.is_final() && !backs_off);
     let wait =
         StartWait::of(newest, status, cluster.now).filter(|wait| !is_for_stopped_service(cluster, *wait));
-    let own = Some(status).filter(|_| is_current && wait.is_none()).into_iter();
+    let own = (is_current && wait.is_none()).then_some(status).into_iter();
     match own
         .chain(failed.iter().copied())
         .find_map(TaskStatus::error_notice)

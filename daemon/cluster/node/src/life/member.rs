@@ -258,7 +258,7 @@ impl Parts {
     async fn manage_without_tasks(&self) -> Infallible {
         tokio::time::sleep(TAKE_UP_TIMEOUT).await;
         if *self.node.state.borrow() == LocalNodeState::Locked {
-            return std::future::pending().await;
+            match std::future::pending::<Infallible>().await {}
         }
         self.quorum.follow_role(&self.status).await
     }

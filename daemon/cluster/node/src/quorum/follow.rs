@@ -83,7 +83,7 @@ impl Quorum {
     /// restart the board.
     async fn follow_hangs(&self) -> Infallible {
         let Some(mut hang) = self.store().map(|store| store.hang()) else {
-            return std::future::pending().await;
+            match std::future::pending::<Infallible>().await {}
         };
         loop {
             let fault = hang.borrow_and_update().clone();

@@ -68,10 +68,7 @@ pub(crate) fn user(service: &Service, task: &Task, mount: &DataMount) -> Option<
     }
     let slot = task.slot?;
     let is_single = is_one_at_a_time(service) || mount.is_of_slot;
-    Some(VolumeUser::Service(
-        name.clone(),
-        Some(slot).filter(|_| !is_single),
-    ))
+    Some(VolumeUser::Service(name.clone(), (!is_single).then_some(slot)))
 }
 
 /// True of a standalone container whose folder is on another board than the container.

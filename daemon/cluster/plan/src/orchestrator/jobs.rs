@@ -72,7 +72,7 @@ fn begin_iteration(draft: &mut Draft<'_>, service: &Service) {
         let status = JobStatus {
             job_iteration: Version { index: next },
             // One with a schedule waits for its time.
-            last_execution: Some(now).filter(|_| !is_timed),
+            last_execution: (!is_timed).then_some(now),
             schedule: service.job_status.take().and_then(|status| status.schedule),
         };
         service.job_status = Some(status);

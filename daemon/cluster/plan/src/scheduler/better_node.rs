@@ -67,7 +67,7 @@ impl Rebalancer {
         Arc::make_mut(&mut self.node_set.list[here]).take_out(task);
         let ranking = Ranking::over(&self.node_set, task, &requirements, label_options);
         let list = &self.node_set.list;
-        let home = Some(here).filter(|_| label_options.volume_affinity == Some(true));
+        let home = (label_options.volume_affinity == Some(true)).then_some(here);
         let fit = |at: usize| ranking.fit(at, home);
         let best = (0..list.len())
             .filter(|&at| at != here && open.contains(&list[at].node.id) && !ranking.is_failing(at))

@@ -46,7 +46,7 @@ impl Disk {
         let journal = self.journal.lock();
         let transaction = self.database.begin_read().map_err(failed)?;
         let table = transaction.open_table(LOG).map_err(failed)?;
-        for found in table.range::<u64>(range).map_err(failed)? {
+        for found in table.range(range).map_err(failed)? {
             let (index, sealed) = found.map_err(failed)?;
             if pass(index.value(), sealed.value())?.is_break() {
                 return Ok(());
@@ -196,7 +196,7 @@ mod tests {
     use crate::snapshot;
     use crate::tests::TestSeal;
     use crate::types::SnapshotMeta;
-    use openraft::CommittedLeaderId;
+    use crate::types::log_id;
     use state::{Transaction, View};
     use std::io::Read as _;
 
@@ -204,7 +204,7 @@ mod tests {
     fn entries_stay_until_a_snapshot_holds_what_they_did() {
         let dir = tempfile::tempdir().unwrap();
         let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|_| true)).unwrap();
-        let id = |index| LogId::new(CommittedLeaderId::new(1, 1), index);
+        let id = |index| log_id(1, 1, index);
         let entries = [1, 2, 3].map(|index| Entry {
             log_id: id(index),
             payload: EntryPayload::Blank,
@@ -240,7 +240,7 @@ mod tests {
         let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|_| true)).unwrap();
         let append = |index| {
             let entry = Entry {
-                log_id: LogId::new(CommittedLeaderId::new(1, 1), index),
+                log_id: log_id(1, 1, index),
                 payload: EntryPayload::Blank,
             };
             disk.append(&[entry], None).unwrap();
@@ -275,7 +275,7 @@ mod tests {
         with_volume.create(model::ReplicatedVolume::default());
         for (index, transaction, version) in [(1, Transaction::new(), 1), (2, with_volume, 3)] {
             let entry = Entry {
-                log_id: LogId::new(CommittedLeaderId::new(1, 1), index),
+                log_id: log_id(1, 1, index),
                 payload: EntryPayload::Normal(Request::new(transaction.clone()).unwrap()),
             };
             disk.append(std::slice::from_ref(&entry), None).unwrap();

@@ -13,7 +13,7 @@ use crate::failure::{Failure, Result, failed};
 use crate::seal;
 use crate::snapshot::{Draft, SnapshotData};
 use crate::types::{LogId, SnapshotMeta};
-use redb::ReadableDatabase as _;
+use redb::{ReadableDatabase as _, ReadableTable as _};
 use serde::{Deserialize, Serialize};
 use std::io::Read as _;
 use std::sync::Arc;
@@ -165,12 +165,14 @@ mod tests {
     use crate::snapshot;
     use crate::tests::TestSeal;
     use crate::types::Entry;
-    use openraft::{CommittedLeaderId, EntryPayload, LogId};
+    use crate::types::log_id;
+    use openraft::EntryPayload;
     use redb::backends::FileBackend;
-    use redb::{Database, StorageBackend};
+    use redb::{BackendError, Database, StorageBackend};
     use state::View;
     use std::io;
     use std::path::Path;
+    use std::result::Result;
     use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
     /// A snapshot as the first release wrote it: these bytes must be read for good.
@@ -199,7 +201,7 @@ mod tests {
 
     fn meta(index: u64) -> SnapshotMeta {
         SnapshotMeta {
-            last_log_id: Some(LogId::new(CommittedLeaderId::new(1, 1), index)),
+            last_log_id: Some(log_id(1, 1, index)),
             last_membership: Default::default(),
             snapshot_id: index.to_string(),
         }
@@ -267,7 +269,7 @@ mod tests {
         let (dir, newest) = (tempfile::tempdir().unwrap(), Arc::new(AtomicBool::new(true)));
         let disk = open(dir.path(), &newest);
         let entries = [(1, 0), (1, 1), (3, 2)].map(|(term, index)| Entry {
-            log_id: LogId::new(CommittedLeaderId::new(term, 1), index),
+            log_id: log_id(term, 1, index),
             payload: EntryPayload::Blank,
         });
         disk.append(&entries, None).unwrap();
@@ -288,28 +290,28 @@ mod tests {
     }
 
     impl StorageBackend for UnsyncedFile {
-        fn len(&self) -> io::Result<u64> {
+        fn len(&self) -> Result<u64, BackendError> {
             self.file.len()
         }
 
-        fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
             self.file.read(offset, out)
         }
 
-        fn set_len(&self, len: u64) -> io::Result<()> {
+        fn set_len(&self, len: u64) -> Result<(), BackendError> {
             self.has_grown.store(len > self.file.len()?, SeqCst);
             self.file.set_len(len)
         }
 
-        fn sync_data(&self) -> io::Result<()> {
+        fn sync_data(&self) -> Result<(), BackendError> {
             let has_grown = self.has_grown.swap(false, SeqCst);
             match self.fails.load(SeqCst) && !has_grown {
-                true => Err(io::Error::other("the card did not answer")),
+                true => Err(io::Error::other("the card did not answer").into()),
                 false => self.file.sync_data(),
             }
         }
 
-        fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
             self.file.write(offset, data)
         }
     }
@@ -329,7 +331,7 @@ mod tests {
             .unwrap();
         let fails = Arc::new(AtomicBool::new(false));
         let backend = UnsyncedFile {
-            file: FileBackend::new(file).unwrap(),
+            file: FileBackend::new(file),
             fails: fails.clone(),
             has_grown: AtomicBool::default(),
         };

@@ -77,7 +77,7 @@ async fn stand_if_best(
     if is_best && is_agreed && contact.heard().closed == Some(own.vote) {
         tracing::info!("the leader's daemon has ended: standing for election");
         // It fails only once Raft has ended.
-        let _ = raft.trigger().elect().await;
+        let _ = raft.trigger().elect(false).await;
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::leader_contact::Heard;
 use crate::options::Timing;
-use crate::types::{Member, Metrics, Vote};
+use crate::types::{Member, Metrics, Vote, no_vote};
 use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -93,7 +93,7 @@ impl ElectionTimer {
         Self {
             timing,
             leaders: RecentLeaders::default(),
-            vote: Vote::default(),
+            vote: no_vote(),
             since: now,
             elections: 0,
             answered: None,
@@ -239,7 +239,10 @@ mod tests {
             vote,
             current_term: vote.leader_id.term,
             current_leader: vote.committed.then_some(vote.leader_id.node_id),
-            membership_config: Arc::new(StoredMembership::new(None, Membership::new(vec![voters], places))),
+            membership_config: Arc::new(StoredMembership::new(
+                None,
+                Membership::new(vec![voters], places).unwrap(),
+            )),
             ..Metrics::new_initial(1)
         }
     }
@@ -347,7 +350,7 @@ mod tests {
     fn a_manager_alone_leads_at_once_and_one_without_a_vote_never() {
         let start = Instant::now();
         let timer = ElectionTimer::new(Timing::default(), start);
-        let due = |voters, state| timer.due(&metrics(voters, state, Vote::default()), heard(start), start);
+        let due = |voters, state| timer.due(&metrics(voters, state, no_vote()), heard(start), start);
         assert_eq!(due(&[1], ServerState::Follower), Some(start));
         assert_eq!(due(&[2, 3], ServerState::Learner), None);
         assert_eq!(due(&[1, 2, 3], ServerState::Leader), None);

@@ -9,30 +9,23 @@
 
 use super::Failed;
 use crate::link::Link;
-use crate::transport::Verb;
+use crate::reply::AppendReply;
 use crate::types::{LogId, Types};
-use openraft::error::Infallible;
-use openraft::network::{RPCOption, RPCTypes};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
-
-type Answer = AppendEntriesResponse<u64>;
+use openraft::raft::AppendEntriesRequest;
 
 impl Link {
     /// Sends entries, unless the follower has some of them, or lacks what is before them. The answer says so.
     pub(super) async fn send_entries(
         &mut self,
         rpc: &AppendEntriesRequest<Types>,
-        option: &RPCOption,
-    ) -> Result<Answer, Failed<Infallible>> {
+    ) -> Result<AppendReply, Failed> {
         if rpc.prev_log_id != self.taken
-            && let Some(answer) = self.answer_unsent(rpc, option).await?
+            && let Some(answer) = self.answer_unsent(rpc).await?
         {
             return Ok(answer);
         }
-        let answer: Result<Answer, Failed<Infallible>> = self
-            .send_rpc(Verb::Append, RPCTypes::AppendEntries, rpc, option)
-            .await;
-        if let Ok(Answer::Success) = answer {
+        let answer = self.send_append(rpc).await;
+        if let Ok(AppendReply::Success) = answer {
             self.taken = rpc.entries.last().map(|entry| entry.log_id);
         }
         answer
@@ -42,27 +35,26 @@ impl Link {
     async fn answer_unsent(
         &mut self,
         rpc: &AppendEntriesRequest<Types>,
-        option: &RPCOption,
-    ) -> Result<Option<Answer>, Failed<Infallible>> {
+    ) -> Result<Option<AppendReply>, Failed> {
         let ids: Vec<LogId> = rpc.entries.iter().map(|entry| entry.log_id).collect();
-        match self.ask(rpc, ids.last().copied(), option).await? {
-            Answer::Conflict => {}
+        match self.ask(rpc, ids.last().copied()).await? {
+            AppendReply::Conflict => {}
             answer => return Ok(Some(answer)),
         }
-        match self.ask(rpc, rpc.prev_log_id, option).await? {
-            Answer::Success => {}
+        match self.ask(rpc, rpc.prev_log_id).await? {
+            AppendReply::Success => {}
             answer => return Ok(Some(answer)),
         }
-        // A follower may take so long for all answers that openraft gives up. The next try has to get on, and asks no more.
+        // A follower may take so long for an answer that this attempt fails. The next try has to get on, and asks no more.
         self.taken = rpc.prev_log_id;
         // As a rule it lacks only the last one, which is the leader's first.
         for missing in possibly_missing(ids.len()) {
             let last = ids.iter().rev().nth(missing).copied();
-            match self.ask(rpc, last, option).await? {
-                Answer::Conflict => {}
-                Answer::Success => {
+            match self.ask(rpc, last).await? {
+                AppendReply::Conflict => {}
+                AppendReply::Success => {
                     self.taken = last;
-                    return Ok(Some(Answer::PartialSuccess(last)));
+                    return Ok(Some(AppendReply::PartialSuccess(last)));
                 }
                 answer => return Ok(Some(answer)),
             }
@@ -75,16 +67,14 @@ impl Link {
         &mut self,
         rpc: &AppendEntriesRequest<Types>,
         last: Option<LogId>,
-        option: &RPCOption,
-    ) -> Result<Answer, Failed<Infallible>> {
+    ) -> Result<AppendReply, Failed> {
         let question = AppendEntriesRequest::<Types> {
             vote: rpc.vote,
             prev_log_id: last,
             entries: Vec::new(),
             leader_commit: rpc.leader_commit,
         };
-        self.send_rpc(Verb::Append, RPCTypes::AppendEntries, &question, option)
-            .await
+        self.send_append(&question).await
     }
 }
 
@@ -100,14 +90,15 @@ mod tests {
     use crate::error::TransportError;
     use crate::link::LastContacts;
     use crate::network::Network;
-    use crate::transport::Transport;
+    use crate::reply::Reply;
+    use crate::transport::{Transport, Verb};
+    use crate::types::log_id;
     use crate::types::{Entry, ManagerNode, Member, Vote};
     use async_trait::async_trait;
     use bytes::Bytes;
     use futures::FutureExt as _;
-    use openraft::error::RaftError;
-    use openraft::network::{RaftNetwork as _, RaftNetworkFactory as _};
-    use openraft::{CommittedLeaderId, EntryPayload};
+    use openraft::EntryPayload;
+    use openraft::network::RaftNetworkFactory as _;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
     use std::time::Duration;
@@ -126,16 +117,16 @@ mod tests {
     impl Transport for Follower {
         async fn call(&self, _: &Member, _: Verb, body: Bytes, _: Duration) -> Result<Bytes, TransportError> {
             let less = |left: usize| left.checked_sub(1);
-            if self.answers.fetch_update(SeqCst, SeqCst, less).is_err() {
+            if self.answers.try_update(SeqCst, SeqCst, less).is_err() {
                 return std::future::pending().await;
             }
             let request: AppendEntriesRequest<Types> =
                 codec::decode(&body).map_err(|error| TransportError::Unreachable(error.to_string()))?;
             self.sent.fetch_add(request.entries.len(), SeqCst);
             let has = request.prev_log_id.is_none_or(|prev| prev.index <= self.has);
-            let answer: Result<Answer, RaftError<u64>> = Ok(match has {
-                true => Answer::Success,
-                false => Answer::Conflict,
+            let answer: Reply<AppendReply> = Ok(match has {
+                true => AppendReply::Success,
+                false => AppendReply::Conflict,
             });
             codec::encode(&answer)
                 .map(Bytes::from)
@@ -160,11 +151,11 @@ mod tests {
     }
 
     fn id(index: u64) -> LogId {
-        LogId::new(CommittedLeaderId::new(1, 1), index)
+        log_id(1, 1, index)
     }
 
     /// Sends the entries 11 to 20.
-    async fn send(link: &mut Link) -> Option<Answer> {
+    async fn send(link: &mut Link) -> Option<AppendReply> {
         let entry = |index| Entry {
             log_id: id(index),
             payload: EntryPayload::Blank,
@@ -175,18 +166,17 @@ mod tests {
             entries: (11..=20).map(entry).collect(),
             leader_commit: None,
         };
-        let option = RPCOption::new(Duration::from_secs(1));
-        link.append_entries(rpc, option).await.ok()
+        link.send_entries(&rpc).await.ok()
     }
 
     #[tokio::test]
     async fn a_follower_is_not_sent_what_it_has() {
         for (has, answer, sent) in [
-            (9, Answer::Conflict, 0),
-            (10, Answer::Success, 10),
-            (17, Answer::PartialSuccess(Some(id(16))), 0),
-            (19, Answer::PartialSuccess(Some(id(19))), 0),
-            (20, Answer::Success, 0),
+            (9, AppendReply::Conflict, 0),
+            (10, AppendReply::Success, 10),
+            (17, AppendReply::PartialSuccess(Some(id(16))), 0),
+            (19, AppendReply::PartialSuccess(Some(id(19))), 0),
+            (20, AppendReply::Success, 0),
         ] {
             let (follower, mut link) = follower(has, usize::MAX).await;
             assert_eq!(send(&mut link).await, Some(answer), "{has}");
@@ -200,6 +190,6 @@ mod tests {
         let (follower, mut link) = follower(10, IN_TIME).await;
         assert_eq!(send(&mut link).now_or_never(), None);
         follower.answers.store(IN_TIME, SeqCst);
-        assert_eq!(send(&mut link).now_or_never(), Some(Some(Answer::Success)));
+        assert_eq!(send(&mut link).now_or_never(), Some(Some(AppendReply::Success)));
     }
 }

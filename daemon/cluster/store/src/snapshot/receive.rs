@@ -4,10 +4,8 @@ use super::SnapshotData;
 use super::file::{Files, SYNCED_SIZE, Writer};
 use super::message::{Head, Piece};
 use crate::error::HandleError;
+use crate::reply::{PieceError, PieceReply, Position, Refusal, Reply};
 use crate::types::{Raft, Snapshot};
-use openraft::SnapshotSegmentId;
-use openraft::error::{Fatal, InstallSnapshotError, RaftError, SnapshotMismatch};
-use openraft::raft::InstallSnapshotResponse;
 use std::io::{ErrorKind, Write as _};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,9 +14,6 @@ use tokio::time::Instant;
 
 /// After a snapshot that failed once it was on the card in part. No longer: a card that has room again is to be of use within seconds.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
-
-/// The leader's answer, as openraft has it.
-type Answer = Result<InstallSnapshotResponse<u64>, RaftError<u64, InstallSnapshotError>>;
 
 /// A snapshot of which some pieces are here.
 struct Transfer {
@@ -72,13 +67,13 @@ impl Receiver {
 
     /// Takes a piece; the last one is answered once the snapshot is installed. The leader may give up waiting and send a piece again,
     /// so what was begun is also ended if nobody waits for the answer.
-    pub async fn receive(&self, raft: &Raft, piece: Piece) -> Result<Answer, HandleError> {
+    pub async fn receive(&self, raft: &Raft, piece: Piece) -> Result<Reply<PieceReply>, HandleError> {
         let mut incoming = self.incoming.clone().lock_owned().await;
         let known = raft
-            .with_raft_state(|state| (*state.vote_ref(), state.committed))
+            .with_raft_state(|state| (*state.vote_ref(), state.local_committed().copied()))
             .await;
         let (vote, committed) = known.map_err(|_| HandleError::Stopped)?;
-        let received = Ok(InstallSnapshotResponse { vote });
+        let received = Ok(PieceReply { vote });
         // An old leader learns of the new one by the answer, and what is applied here already needs no snapshot.
         if piece.head.vote < vote || piece.head.meta.last_log_id <= committed {
             return Ok(received);
@@ -91,7 +86,7 @@ impl Receiver {
         let (incoming, taken) = writing.await.map_err(|_| HandleError::Stopped)?;
         match taken.map_err(|error| HandleError::Disk((&error).into()))? {
             Taken::Piece => Ok(received),
-            Taken::Mismatch => Ok(Err(RaftError::APIError(mismatch(&head)))),
+            Taken::Mismatch => Ok(Err(Refusal::Piece(mismatch(&head)))),
             Taken::Whole(snapshot) => {
                 let raft = raft.clone();
                 let installing = tokio::spawn(async move {
@@ -99,9 +94,9 @@ impl Receiver {
                     drop(incoming);
                     installed
                 });
-                let installed: Result<_, Fatal<u64>> = installing.await.map_err(|_| HandleError::Stopped)?;
+                let installed = installing.await.map_err(|_| HandleError::Stopped)?;
                 let installed = installed.map_err(|_| HandleError::Stopped)?;
-                Ok(Ok(installed.into()))
+                Ok(Ok(PieceReply { vote: installed.vote }))
             }
         }
     }
@@ -155,23 +150,26 @@ impl Incoming {
         // Else it was sent twice.
         match self.transfer.take_if(|_| done) {
             Some(Transfer { writer, .. }) => {
-                let snapshot = Box::new(SnapshotData::Received(writer.finish()?));
-                Ok(Taken::Whole(Snapshot { meta, snapshot }))
+                let snapshot = SnapshotData::Received(writer.finish()?);
+                Ok(Taken::Whole(Snapshot {
+                    meta: meta.into(),
+                    snapshot,
+                }))
             }
             None => Ok(Taken::Piece),
         }
     }
 }
 
-fn mismatch(head: &Head) -> InstallSnapshotError {
-    let segment = |offset| SnapshotSegmentId {
+fn mismatch(head: &Head) -> PieceError {
+    let segment = |offset| Position {
         id: head.meta.snapshot_id.clone(),
         offset,
     };
-    InstallSnapshotError::SnapshotMismatch(SnapshotMismatch {
+    PieceError::SnapshotMismatch {
         expect: segment(0),
         got: segment(head.offset),
-    })
+    }
 }
 
 #[cfg(test)]
@@ -180,9 +178,9 @@ mod tests {
     use crate::reserve::Reserve;
     use crate::snapshot::file::PIECE_SIZE;
     use crate::tests::{TestCluster, create_service, wait_for_service};
-    use crate::types::{LogId, SnapshotMeta, Vote};
+    use crate::types::log_id;
+    use crate::types::{SnapshotMeta, Vote};
     use crate::{Seal, Verb};
-    use openraft::CommittedLeaderId;
     use std::path::Path;
 
     fn files(dir: &Path) -> usize {
@@ -219,7 +217,7 @@ mod tests {
         let (mut incoming, start) = (Incoming::default(), Instant::now());
         let mut takes = |number: usize, now| {
             let head = Head {
-                vote: Vote::default(),
+                vote: Vote::new(0, 0),
                 meta: SnapshotMeta::default(),
                 offset: (number * PIECE_SIZE) as u64,
                 done: false,
@@ -241,7 +239,7 @@ mod tests {
         let [first, second, _] = cluster.three(dir.path()).await;
         let place = dir.path().join("2");
         let status = first.status().borrow().clone();
-        let later = LogId::new(CommittedLeaderId::new(status.term, 1), 1_000_000);
+        let later = log_id(status.term, 1, 1_000_000);
         let piece = Piece {
             head: Head {
                 vote: openraft::Vote::new_committed(status.term, 1),

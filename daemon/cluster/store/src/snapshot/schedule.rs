@@ -1,7 +1,6 @@
 //! The times of snapshots: as often as the cluster's settings say, which may change while the store is open.
 
-use crate::types::{LogId, ManagerNode, Metrics, Raft};
-use openraft::RaftMetrics;
+use crate::types::{LogId, Metrics, Raft};
 use state::View;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -119,7 +118,7 @@ fn may_try(last: Option<&Try>, snapshot: Option<LogId>, now: Instant) -> bool {
     last.is_none_or(|last| last.before != snapshot || now.duration_since(last.at) >= RETRY_INTERVAL)
 }
 
-fn due(metrics: &RaftMetrics<u64, ManagerNode>, every: u64) -> bool {
+fn due(metrics: &Metrics, every: u64) -> bool {
     let next = |id: Option<LogId>| id.map_or(0, |id| id.index + 1);
     next(metrics.last_applied).saturating_sub(next(metrics.snapshot)) >= every
 }
@@ -127,8 +126,8 @@ fn due(metrics: &RaftMetrics<u64, ManagerNode>, every: u64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::types::log_id;
     use model::Cluster;
-    use openraft::CommittedLeaderId;
     use state::Transaction;
 
     #[test]
@@ -155,7 +154,7 @@ mod tests {
     #[test]
     fn a_snapshot_that_failed_is_not_tried_again_at_once() {
         let now = Instant::now();
-        let snapshot = |index| Some(LogId::new(CommittedLeaderId::new(1, 1), index));
+        let snapshot = |index| Some(log_id(1, 1, index));
         assert!(may_try(None, None, now));
         let last = Try {
             at: now,

@@ -3,11 +3,13 @@
 use super::file::PIECE_SIZE;
 use super::message::{Head, Piece};
 use crate::link::Link;
+use crate::network::unreachable;
+use crate::reply::PieceReply;
 use crate::transport::Verb;
-use crate::types::{Snapshot, Types, Vote};
-use openraft::StorageIOError;
-use openraft::error::{Fatal, InstallSnapshotError, StreamingError, Unreachable};
-use openraft::raft::{InstallSnapshotResponse, SnapshotResponse};
+use crate::types::{Snapshot, SnapshotMeta, Types, Vote};
+use openraft::errors::{StreamingError, Unreachable};
+use openraft::raft::SnapshotResponse;
+use openraft::{ErrorSubject, ErrorVerb, StorageError};
 use std::io::Read;
 use std::time::Duration;
 
@@ -20,27 +22,23 @@ const TRIES: u32 = 5;
 /// Between two tries.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
-type Streaming = StreamingError<Types, Fatal<u64>>;
-
 /// Sends a snapshot to the manager at the other end of `link`, and returns its answer once it is installed there.
 pub(crate) async fn send(
     link: &mut Link,
     vote: Vote,
     snapshot: Snapshot,
-) -> Result<SnapshotResponse<u64>, Streaming> {
+) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
     let (mut reader, size) = (snapshot.snapshot.reader(), snapshot.snapshot.size());
-    let mut offset = 0;
+    let (meta, mut offset) = (SnapshotMeta::from(snapshot.meta), 0);
     loop {
         let (read, data) = next(reader).await.map_err(|error| {
-            StreamingError::StorageError(
-                StorageIOError::read_snapshot(Some(snapshot.meta.signature()), &error).into(),
-            )
+            StorageError::from_io_error(ErrorSubject::Snapshot(None), ErrorVerb::Read, error)
         })?;
         reader = read;
         let after = offset + data.len() as u64;
         let head = Head {
             vote,
-            meta: snapshot.meta.clone(),
+            meta: meta.clone(),
             offset,
             done: after >= size,
         };
@@ -69,8 +67,8 @@ async fn next(mut reader: Reader) -> std::io::Result<(Reader, Vec<u8>)> {
     reading.await.map_err(std::io::Error::other)?
 }
 
-/// Sends a piece until it is answered.
-async fn send_piece(link: &mut Link, piece: &Piece) -> Result<InstallSnapshotResponse<u64>, Streaming> {
+/// Sends a piece until it is answered. After an error, openraft pauses, and sends the snapshot from its beginning.
+async fn send_piece(link: &mut Link, piece: &Piece) -> Result<PieceReply, Unreachable<Types>> {
     let timeout = if piece.head.done {
         INSTALL_TIMEOUT
     } else {
@@ -79,10 +77,7 @@ async fn send_piece(link: &mut Link, piece: &Piece) -> Result<InstallSnapshotRes
     let mut tries = 0;
     loop {
         let body = piece.encode().map_err(unreachable)?;
-        let error = match link
-            .call::<_, InstallSnapshotError>(Verb::Piece, body.into(), timeout)
-            .await
-        {
+        let error = match link.call(Verb::Piece, body.into(), timeout).await {
             Ok(Ok(answer)) => return Ok(answer),
             // It has lost the pieces before this one.
             Ok(Err(error)) => return Err(unreachable(error)),
@@ -94,9 +89,4 @@ async fn send_piece(link: &mut Link, piece: &Piece) -> Result<InstallSnapshotRes
         }
         tokio::time::sleep(RETRY_DELAY * tries).await;
     }
-}
-
-/// openraft pauses after this error, and sends the snapshot from its beginning.
-fn unreachable(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Streaming {
-    StreamingError::Unreachable(Unreachable::new(&std::io::Error::other(error)))
 }

@@ -91,7 +91,7 @@ impl Transport for TestTransport {
         let store = store.filter(|_| !cut(peer.id) && !cut(self.from));
         let store = store.ok_or_else(|| TransportError::Unreachable("cut".to_owned()))?;
         let less = |left: usize| left.checked_sub(1);
-        if self.cluster.unanswered.fetch_update(SeqCst, SeqCst, less).is_ok() {
+        if self.cluster.unanswered.try_update(SeqCst, SeqCst, less).is_ok() {
             return Err(TransportError::Timeout);
         }
         if (1..body.len()).contains(&self.cluster.longest.load(SeqCst)) {
@@ -187,8 +187,16 @@ impl TestCluster {
             first.add_learner(peer(id)).await.unwrap();
             first.promote(id).await.unwrap();
         }
-        let stores = self.stores.lock().unwrap();
-        [stores[&1].clone(), stores[&2].clone(), stores[&3].clone()]
+        let stores = [1, 2, 3].map(|id| self.stores.lock().unwrap()[&id].clone());
+
+        // The last promotion needs no answer from the third manager.
+        for store in &stores {
+            let mut status = store.status();
+            let voters = |status: &RaftStatus| status.members.iter().filter(|member| member.voter).count();
+            let settled = status.wait_for(|status| status.leader.is_some() && voters(status) == 3);
+            drop(timeout(TIMEOUT, settled).await.in_time().unwrap());
+        }
+        stores
     }
 }
 

@@ -5,10 +5,11 @@ use super::cluster::{
 };
 use crate::disk::Disk;
 use crate::request::Request;
-use crate::types::{Entry, LogId};
+use crate::types::Entry;
+use crate::types::log_id;
 use crate::{Member, OpenError, Options, RaftStatus, Store, Timing, exists};
 use model::NodeId;
-use openraft::{CommittedLeaderId, EntryPayload};
+use openraft::EntryPayload;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,7 +45,7 @@ async fn a_damaged_file_is_called_damaged() {
         let dir = tempfile::tempdir().unwrap();
         assert!(!exists(dir.path()).unwrap());
         let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|_| true)).unwrap();
-        disk.set_vote(&openraft::Vote::default()).unwrap();
+        disk.set_vote(&openraft::Vote::new(0, 0)).unwrap();
         drop(disk);
         assert!(exists(dir.path()).unwrap());
         let path = dir.path().join("raft.redb");
@@ -95,7 +96,7 @@ fn no_damage_makes_the_daemon_end() {
     let disk = open(dir.path()).unwrap();
     for begin in (0..400).step_by(20) {
         let entry = |index: u64| Entry {
-            log_id: LogId::new(CommittedLeaderId::new(1, 1), index),
+            log_id: log_id(1, 1, index),
             payload: EntryPayload::Normal(Request::new(create_service(&index.to_string())).unwrap()),
         };
         let entries: Vec<Entry> = (begin..begin + 20).map(entry).collect();

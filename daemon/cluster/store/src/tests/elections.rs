@@ -5,6 +5,7 @@ use super::cluster::{
     wait_for_service,
 };
 use crate::elections::{is_led, vote};
+use crate::metrics;
 use crate::types::{LogId, Vote};
 use crate::{CommitError, Timing, Transport};
 use openraft::raft::VoteRequest;
@@ -64,7 +65,7 @@ async fn a_follower_grants_no_vote_until_it_has_found_its_leader_closed_itself()
     let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
     let [first, second, _third] = cluster.three_with(dir.path(), one_leader()).await;
     cluster.cut.lock().unwrap().insert(1);
-    let known = first.raft.metrics().borrow().clone();
+    let known = metrics::latest(&first.raft);
     // The metrics may lag behind the follower's log.
     let longer_log = known.last_applied.map(|id| LogId {
         index: id.index + 100,
@@ -180,7 +181,7 @@ async fn leadership_is_handed_over_however_busy_the_leader_is() {
     let [first, second, third] = cluster.three(dir.path()).await;
     let writer = first.clone();
     let busy = tokio::spawn(async move {
-        for number in 0.. {
+        for number in 0..u64::MAX {
             let _ = writer.commit(create_service(&format!("s{number}"))).await;
             let _ = writer.read().await;
         }
@@ -237,7 +238,7 @@ async fn a_manager_finds_out_that_others_have_a_leader_which_it_does_not_hear() 
         from: 3,
         cluster: cluster.clone(),
     });
-    let mut known = first.raft.metrics().borrow().clone();
+    let mut known = metrics::latest(&first.raft);
     known.id = 3;
     assert!(is_led(&transport, &known).await);
     // The second one still follows it, and does not lead.

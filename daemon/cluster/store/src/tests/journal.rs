@@ -4,8 +4,9 @@ use super::cluster::{TestSeal, create_service};
 use crate::OpenError;
 use crate::disk::{Disk, JOURNAL_FILE};
 use crate::request::Request;
-use crate::types::{Entry, LogId};
-use openraft::{CommittedLeaderId, EntryPayload};
+use crate::types::Entry;
+use crate::types::log_id;
+use openraft::EntryPayload;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ fn open(dir: &Path, newest: u32) -> Result<Disk, OpenError> {
 
 fn entry(term: u64, index: u64) -> Entry {
     Entry {
-        log_id: LogId::new(CommittedLeaderId::new(term, 1), index),
+        log_id: log_id(term, 1, index),
         payload: EntryPayload::Normal(Request::new(create_service(&index.to_string())).unwrap()),
     }
 }

@@ -1,8 +1,11 @@
 //! Managers that join, move and leave.
 
 use super::cluster::{TIMEOUT, TestCluster, create_service, leader, one_leader, peer, wait_for_service};
+use crate::metrics;
 use crate::{CommitError, MembershipError, RaftStatus};
+use openraft::{EntryPayload, Membership};
 use state::MAX_TRANSACTION;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::SeqCst;
 use tokio::time::timeout;
 use verdict::InTime as _;
@@ -49,7 +52,7 @@ async fn removing_what_would_lose_the_quorum_is_refused() {
     ));
 }
 
-/// openraft changes members by two entries. A leader that falls between them, or does not wait for the first, leaves a quorum that needs
+/// A leader of release 0.4.0 changes members by two entries. A leader that falls between them, or does not wait for the first, leaves a quorum that needs
 /// more than half of the managers before and after the change.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_vote_counts_once_its_change_is_complete_and_one_left_half_way_is_completed() {
@@ -60,17 +63,13 @@ async fn a_vote_counts_once_its_change_is_complete_and_one_left_half_way_is_comp
         first.add_learner(peer(id)).await.unwrap();
     }
     first.promote(2).await.unwrap();
-    cluster.cut.lock().unwrap().insert(2);
-    let mut metrics = first.raft.metrics();
-    tokio::select! {
-        changed = first.promote(3) => panic!("without a majority: {changed:?}"),
-        begun = metrics.wait_for(|metrics| metrics.membership_config.membership().get_joint_config().len() > 1) => {
-            drop(begun.unwrap());
-        }
-    }
-    cluster.cut.lock().unwrap().clear();
-    let committed = metrics.wait_for(|metrics| metrics.last_applied >= *metrics.membership_config.log_id());
-    drop(timeout(TIMEOUT, committed).await.in_time().unwrap());
+    let places = [1, 2, 3].map(|id| (id, peer(id).place()));
+    let joint = Membership::new(vec![[1, 2].into(), [1, 2, 3].into()], BTreeMap::from(places));
+    let half_way = first
+        .raft
+        .append_membership(joint.unwrap(), EntryPayload::Blank, []);
+    half_way.await.unwrap();
+
     let mut status = first.status();
     let votes = |id| {
         move |status: &RaftStatus| {
@@ -120,7 +119,7 @@ async fn a_standby_has_each_commit_and_delays_none_once_it_is_silent() {
 
     cluster.slow.store(50, SeqCst);
     let index = first.commit(create_service("both")).await.unwrap().version.index;
-    let matching = first.raft.metrics().borrow().replication.as_ref().unwrap()[&id];
+    let matching = metrics::latest(&first.raft).replication.as_ref().unwrap()[&id];
     let has_timed_out = first.missed_by_standby.load(SeqCst) == index;
     assert!(matching.unwrap().index >= index || has_timed_out);
 

@@ -1,6 +1,7 @@
 //! Transactions on their way to all managers.
 
 use super::cluster::{TestCluster, create_service, impatient, leader, one_leader, wait_for_service};
+use crate::metrics;
 use crate::{CommitError, Unavailable};
 use model::Service;
 use state::{Conflict, MAX_TRANSACTION, Transaction};
@@ -66,7 +67,7 @@ async fn a_leader_without_a_majority_does_not_write_down_each_try() {
     let [first, ..] = cluster.three_with(dir.path(), one_leader()).await;
     let alone = impatient(first.clone());
     cluster.cut.lock().unwrap().extend([2, 3]);
-    let written = || first.raft.metrics().borrow().last_log_index;
+    let written = || metrics::latest(&first.raft).last_log_index;
     let attempt = async || alone.commit(create_service("tried")).await;
     assert_eq!(attempt().await, Err(CommitError::NoQuorum));
     let before = written();
@@ -89,7 +90,7 @@ async fn a_commit_that_nobody_waits_for_counts_as_unanswered() {
     let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
     let [first, ..] = cluster.three_with(dir.path(), one_leader()).await;
     cluster.cut.lock().unwrap().extend([2, 3]);
-    let mut metrics = first.raft.metrics();
+    let mut metrics = first.metrics.clone();
     let before = metrics.borrow().last_log_index;
     tokio::select! {
         committed = first.commit(create_service("left")) => panic!("without a majority: {committed:?}"),

@@ -36,7 +36,7 @@ async fn a_log_of_large_entries_is_cut_short() {
         ..Timing::default()
     };
     let first = cluster.found(dir.path(), timing).await;
-    let mut metrics = first.raft.metrics();
+    let mut metrics = first.metrics.clone();
     for number in 0..40 {
         let name = format!("{number}{}", "x".repeat(10_000));
         first.commit(create_service(&name)).await.unwrap();
@@ -69,7 +69,7 @@ async fn a_log_that_is_too_large_is_cut_when_the_store_is_opened() {
     };
     let options = cluster.options(dir.path(), 1, timing);
     let store = Store::open_once_closed(options, TIMEOUT).await.unwrap();
-    let mut metrics = store.raft.metrics();
+    let mut metrics = store.metrics.clone();
     let cut = metrics.wait_for(|metrics| metrics.purged.is_some_and(|last| last.index > 15));
     timeout(TIMEOUT, cut).await.in_time().expect("open");
 }
@@ -111,7 +111,7 @@ async fn commits_go_on_while_a_snapshot_is_written() {
     for number in 0..20 {
         store.commit(create_service(&format!("s{number}"))).await.unwrap();
     }
-    let mut metrics = store.raft.metrics();
+    let mut metrics = store.metrics.clone();
     assert_eq!(metrics.borrow().snapshot, None);
     drop(closed);
     let written = metrics.wait_for(|metrics| metrics.snapshot.is_some());
@@ -156,7 +156,7 @@ async fn a_store_goes_on_when_a_snapshot_could_not_be_written() {
     for number in 0..20 {
         store.commit(create_service(&format!("s{number}"))).await.unwrap();
     }
-    let metrics = store.raft.metrics();
+    let metrics = store.metrics.clone();
     let written = async {
         while !seal.refused.load(SeqCst) {
             tokio::time::sleep(PAUSE).await;

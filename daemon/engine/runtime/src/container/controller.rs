@@ -288,10 +288,9 @@ impl Controller for Container {
             }),
             running,
             started: running || ended.is_some(),
-            ports: Some(PortStatus {
+            ports: running.then_some(PortStatus {
                 ports: Some(ports.into_iter().map(shown).collect()),
-            })
-            .filter(|_| running),
+            }),
         })
     }
 }

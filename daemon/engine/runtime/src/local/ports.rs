@@ -14,7 +14,7 @@ pub(super) fn published(task: &Task, host_ports: &[HostPort], lives: bool) -> Ve
             .map(move |(published, target)| LocalPort {
                 protocol: port.protocol.as_str(),
                 target,
-                published: Some(published).filter(|_| lives),
+                published: lives.then_some(published),
                 host_ip: None,
             })
     });

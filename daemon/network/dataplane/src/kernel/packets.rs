@@ -70,9 +70,9 @@ fn crc32c(octets: &[u8]) -> u32 {
 
 /// TCP's, over addresses, protocol, length and segment.
 fn checksum(addresses: &[u8], segment: &[u8]) -> u16 {
-    let words = addresses.chunks_exact(2).chain(segment.chunks_exact(2));
+    let words = addresses.as_chunks().0.iter().chain(segment.as_chunks().0);
     let mut sum = words.fold(u32::from(TCP) + u32::from(SEGMENT), |sum, word| {
-        sum + u32::from(u16::from_be_bytes([word[0], word[1]]))
+        sum + u32::from(u16::from_be_bytes(*word))
     });
     while sum > 0xffff {
         sum = (sum & 0xffff) + (sum >> 16);

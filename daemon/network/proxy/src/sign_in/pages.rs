@@ -6,7 +6,7 @@ use crate::handler::text;
 use guestpages::{Face, POLICY};
 use http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderValue, IntoHeaderName};
 use http::{Response, StatusCode};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use std::time::Duration;
 
 /// Posts each session to its name, and follows the page's link. A name that does not answer delays that only briefly.
@@ -115,7 +115,7 @@ pub fn hand_over(face: &Face, target: &str, sessions: &[(&str, String)]) -> Resp
     let content = html! {
         a href=(target) { "Continue" }
         @for (name, session) in sessions { data value=(session) data-url={ "//" (name) (SESSION) } {} }
-        script { (PreEscaped(HAND_OVER)) }
+        script { (Html::from_already_escaped_const(HAND_OVER)) }
     };
     let policy = format!("{POLICY}; script-src 'unsafe-inline'; connect-src *");
     with(
@@ -136,7 +136,7 @@ pub fn stand_in_worker() -> Response<Reply> {
     with(response, "service-worker-allowed", "/")
 }
 
-pub fn page(status: StatusCode, face: &Face, heading: &str, content: Markup) -> Response<Reply> {
+pub fn page(status: StatusCode, face: &Face, heading: &str, content: Html) -> Response<Reply> {
     let response = with(
         text(status, guestpages::card(face, heading, content)),
         CONTENT_TYPE,

@@ -241,7 +241,7 @@ fn complete(draft: &mut Draft<'_>, operation: &Operation, spec: &RestoreApp) {
     }
     passed_over::hold(draft, &spec.passed_over, spec.place);
     if let Some(app) = app_of(draft, operation, spec) {
-        let failed = Some(&spec.service).filter(|_| !spec.digest.is_empty());
+        let failed = (!spec.digest.is_empty()).then_some(&spec.service);
         aftermath::restart_app(draft, &app, failed);
         updates::forget_failure(draft, &app, &spec.digest);
     }

@@ -133,7 +133,7 @@ fn replace(
         // Counted from the end that the node reported, so that a slow leader adds nothing. Its clock may be ahead.
         Cause::Ended { .. } => {
             let end = task.status.timestamp.min(draft.now);
-            Some(after(end, delay)).filter(|_| delay > SignedDuration::ZERO)
+            (delay > SignedDuration::ZERO).then_some(after(end, delay))
         }
         // Some services run once a day by their delay: another board is no reason to run them now.
         _ => held_until(task, draft.now).filter(|_| same),
