@@ -135,11 +135,13 @@ impl Store {
                 }),
                 Err(conflict) => Err(CommitError::Conflict(conflict)),
             },
-            Err(RaftError::APIError(
-                ClientWriteError::ForwardToLeader(forward) | ClientWriteError::LogEntryDiscarded(forward),
-            )) => Err(CommitError::NotLeader {
-                leader: forward.leader_node.map(|place: ManagerNode| place.node),
-            }),
+            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => {
+                Err(CommitError::NotLeader {
+                    leader: forward.leader_node.map(|place: ManagerNode| place.node),
+                })
+            }
+            // Another leader may have committed the entry.
+            Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_))) => Err(CommitError::NoQuorum),
             Err(
                 RaftError::APIError(
                     ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_),

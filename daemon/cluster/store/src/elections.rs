@@ -168,7 +168,7 @@ async fn leads(transport: &Arc<dyn Transport>, peer: &Member) -> bool {
 }
 
 /// True if the manager that knows this vote leads.
-fn is_of_leader(vote: &Vote, id: u64) -> bool {
+pub(crate) fn is_of_leader(vote: &Vote, id: u64) -> bool {
     vote.committed && vote.leader_id.node_id == id
 }
 

@@ -4,7 +4,7 @@
 //! would elect another leader, who has the same entries to write.
 
 use crate::codec;
-use crate::elections::LONGEST_ELECTION;
+use crate::elections::{LONGEST_ELECTION, is_of_leader};
 use crate::network::heartbeat;
 use crate::runtime;
 use crate::transport::{Transport, Verb};
@@ -67,6 +67,10 @@ fn others_can_elect(metrics: &Metrics) -> bool {
 
 /// Sends one to each of the others that vote. Nobody waits for the answers: a newer leader is for openraft to find out.
 fn send(metrics: &Metrics, transport: &Arc<dyn Transport>, limit: Duration) {
+    // This manager may have voted for another since it last led.
+    if !is_of_leader(&metrics.vote, metrics.id) {
+        return;
+    }
     let Ok(body) = codec::encode(&heartbeat(metrics.vote)).map(Bytes::from) else {
         return;
     };

@@ -1,11 +1,7 @@
 //! The log, as Raft wants it: entries are on disk before they are acknowledged.
 //!
 //! A card may lose its last entries with its power all the same. openraft's setting `allow_log_reversion` lets the leader send them again.
-//! Raft promises nothing for such a card:
-//!
-//! - Entries that its manager had acknowledged are on one disk fewer than a majority, perhaps.
-//! - With more than three managers, this can also happen to entries that are committed before it has caught up: openraft may count it for them
-//!   (`VecProgress` is sorted by what each manager has, and is not sorted again when one has less). With up to three it counts right.
+//! Raft promises nothing for such a card: entries that its manager had acknowledged are on one disk fewer than a majority, perhaps.
 //!
 //! An entry is lost by that only if all managers that have it fail before it reaches another one, and the leader sends it to all at the same
 //! time. So there is no guard against it here. A card that was set back by more, from a copy, is found when its board starts, and gets the store

@@ -11,7 +11,7 @@ use openraft::errors::{ClientWriteError, RaftError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// For a change of members: a joint quorum takes two rounds, and a learner may have to catch up.
+/// For a change of members: a learner may have to catch up.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Store {

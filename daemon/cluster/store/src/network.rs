@@ -27,8 +27,7 @@ use tokio::sync::watch;
 /// The error for a heartbeat that is suppressed during a leadership transfer.
 const HANDS_OVER: &str = "leadership is being transferred to another manager";
 
-/// The backoff for an unreachable or rejecting manager; the last delay repeats. The manager must hear from its leader before its
-/// election timeout.
+/// The backoff of entries for an unreachable or rejecting manager; the last delay repeats.
 const BACKOFF: [Duration; 3] = [
     Duration::from_millis(100),
     Duration::from_millis(250),
@@ -197,6 +196,10 @@ pub(crate) async fn handle(store: &Store, verb: Verb, body: Bytes) -> Result<Byt
     match verb {
         Verb::Append => {
             let request: AppendEntriesRequest<Types> = codec::decode(&body).map_err(malformed)?;
+            // Managers of release 0.4.0 may send such a heartbeat just after a vote. openraft would take the candidate for a leader.
+            if !request.vote.committed {
+                return Err(HandleError::Malformed("a heartbeat of no leader".to_owned()));
+            }
             contact.note_sender(&request.vote);
             if !request.entries.is_empty() {
                 snapshots.abandon();
@@ -230,6 +233,18 @@ fn answer<T: Serialize>(answer: &Reply<T>) -> Result<Bytes, HandleError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_heartbeat_with_a_candidates_vote_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = crate::tests::TestCluster::default().open(dir.path(), 1).await;
+        for (vote, is_accepted) in [(Vote::new(5, 2), false), (Vote::new_committed(5, 2), true)] {
+            let answer = store
+                .handle(Verb::Append, encode(&heartbeat(vote)).unwrap())
+                .await;
+            assert_eq!(answer.is_ok(), is_accepted, "{vote}");
+        }
+    }
 
     #[test]
     fn only_entries_of_a_deposed_leader_have_an_outdated_vote() {

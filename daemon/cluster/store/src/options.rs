@@ -9,6 +9,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+const CENTURY_MILLIS: u64 = 100 * 365 * 24 * 3600 * 1000;
+
 /// Raft's clock and patience.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
@@ -89,6 +91,8 @@ pub(crate) fn raft_config(timing: &Timing) -> Result<Config, String> {
         max_in_snapshot_log_to_keep: timing.keep_entries,
         // A card that loses power may lose entries that it had acknowledged (see `log`).
         allow_log_reversion: Some(true),
+        // Otherwise followers get an entry only after the leader has written all later ones too, which takes a slow card seconds.
+        broadcast_submitted_on_append: Some(true),
         removed_leader_step_down: StepDownPolicy::After(0),
         ..Config::default()
     };
@@ -96,7 +100,7 @@ pub(crate) fn raft_config(timing: &Timing) -> Result<Config, String> {
     // Without openraft's timer, this is only its lease, after which a leader with slow followers would refuse commits. So that lease
     // never ends, and `elections::vote` keeps the real one.
     Ok(Config {
-        election_timeout_max: u32::MAX.into(),
+        election_timeout_max: CENTURY_MILLIS,
         ..config.validate().map_err(|error| error.to_string())?
     })
 }

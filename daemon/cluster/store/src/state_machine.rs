@@ -158,7 +158,6 @@ impl RaftStateMachine<Types> for StateMachine {
             .inspect_err(|error| self.disk.note(error))
             .map_err(io::Error::other)?;
 
-        // When openraft asked for the log to be purged, the snapshot was not on the disk yet.
         let stored = SnapshotMeta::from(meta.clone());
         on_disk(&self.disk, move |disk| disk.install_snapshot(&stored, draft)).await?;
 

@@ -1,6 +1,6 @@
 //! Turns of large transactions.
 //!
-//! openraft writes all that it is given before it looks at what followers have answered. When thirty large containers are removed at once, the
+//! openraft joins all waiting transactions into one write. When thirty large containers are removed at once, the
 //! first transaction would be answered only after the last one is on the card, and most would count as unanswered by then.
 
 use state::MAX_TRANSACTION;

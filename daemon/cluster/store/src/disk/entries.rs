@@ -168,8 +168,7 @@ impl Disk {
         })
     }
 
-    /// Removes entries up to and including `last`, if the snapshot covers them. openraft also requests this while it is still
-    /// installing a leader's snapshot: a power cut would then lose both the snapshot and the entries.
+    /// Removes entries up to and including `last`, if the snapshot covers them: otherwise a power cut would lose them.
     pub fn purge(&self, last: &LogId) -> Result<()> {
         if self.held()? < Some(*last) {
             return Ok(());

@@ -1,8 +1,7 @@
 //! Entries that a follower has already, and that are not sent again.
 //!
-//! A new leader does not know what the others have. openraft finds out by sending up to 128 entries from the middle of the log, then from the
-//! middle of what is left, and so on: megabytes, which each follower has as a rule. The leader's own first entry comes last, and before that is
-//! committed it can't lead. So messages without entries ask first.
+//! A new leader does not know what a lagging follower has. openraft finds out by sending entries from the middle of the log, then from the
+//! middle of what is left, and so on: megabytes, which the follower may have already. So messages without entries ask first.
 //!
 //! Raft's rules hold as they are: each question is a message that a leader may send at any time, and an entry only counts as replicated once the
 //! follower has said that its log is the leader's up to there.

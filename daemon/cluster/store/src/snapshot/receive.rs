@@ -6,6 +6,7 @@ use super::message::{Head, Piece};
 use crate::error::HandleError;
 use crate::reply::{PieceError, PieceReply, Position, Refusal, Reply};
 use crate::types::{Raft, Snapshot};
+use openraft::LogIdOptionExt as _;
 use std::io::{ErrorKind, Write as _};
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,6 +79,12 @@ impl Receiver {
         if piece.head.vote < vote || piece.head.meta.last_log_id <= committed {
             return Ok(received);
         }
+        // A standby counts its whole log as committed, also entries that the leader's card has lost. openraft panics over a snapshot
+        // that ends among them; the leader's next snapshot will end later.
+        if piece.head.meta.last_log_id.index() <= committed.index() {
+            return Ok(Err(Refusal::Piece(mismatch(&piece.head))));
+        }
+
         let (files, head) = (self.files.clone(), piece.head.clone());
         let writing = tokio::task::spawn_blocking(move || {
             let taken = incoming.take(&files, piece, Instant::now());
@@ -265,5 +272,28 @@ mod tests {
         })
         .await
         .expect("in time");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_later_terms_snapshot_that_ends_among_committed_entries_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = TestCluster::default().open(dir.path(), 1).await;
+        let committed = store.initialize(create_service("web")).await.unwrap();
+        let head = Head {
+            vote: Vote::new_committed(9, 2),
+            meta: SnapshotMeta {
+                last_log_id: Some(log_id(9, 2, committed.version.index)),
+                ..SnapshotMeta::default()
+            },
+            offset: 0,
+            done: true,
+        };
+
+        let piece = Piece {
+            head,
+            data: bytes::Bytes::new(),
+        };
+        let reply = store.snapshots.receive(&store.raft, piece).await;
+        assert!(matches!(reply, Ok(Err(Refusal::Piece(_)))), "{reply:?}");
     }
 }
