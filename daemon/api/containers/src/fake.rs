@@ -244,10 +244,7 @@ impl Board for FakeBoard {
             name: "files".to_owned(),
             ..Volume::default()
         };
-        Ok(Some(files)
-            .filter(|_| self.name == "board-2")
-            .into_iter()
-            .collect())
+        Ok((self.name == "board-2").then_some(files).into_iter().collect())
     }
     async fn create_volume(&self, volume: NewVolume) -> Result<Volume, Error> {
         Ok(Volume {

@@ -331,7 +331,7 @@ async fn update(
 ) -> Result<Response, Refusal> {
     let role = page.access.role(&headers).await?;
     if form.act != "start" {
-        let field = Some("url").filter(|_| !form.url.trim().is_empty());
+        let field = (!form.url.trim().is_empty()).then_some("url");
         let plan = page.updates.check(role, &form.url).await;
         let plan = plan.map_err(|error| mistake(error, field))?;
         return Ok(markup(html::update::plan(&plan)));

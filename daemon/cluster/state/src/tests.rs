@@ -134,7 +134,7 @@ proptest! {
         let mut view = View::default();
         for (index, (id, service, node, verb)) in steps.into_iter().enumerate() {
             let (id, service) = (id.to_string(), service.to_string());
-            let mut new = task(&id, &service, Some(node.to_string().as_str()).filter(|_| node > 0));
+            let mut new = task(&id, &service, (node > 0).then_some(node.to_string().as_str()));
             if let Some(old) = view.task(&new.id) {
                 new.meta.version = old.meta.version;
             }

@@ -122,13 +122,13 @@ fn thirds(seen: Ipv4Addr) -> BTreeMap<String, usize> {
 fn every_board_answers_in_turn_and_the_caller_is_seen() {
     with_tasks(async |boards, _tasks| {
         let mut lines = vec![dial(None, lan(0), 8080).await.unwrap().0];
-        for board in 0..3 {
+        for (board, machine) in boards.boards.iter().enumerate() {
             assert_eq!(
                 ask(None, lan(board), 8080, 9).await,
                 thirds(CALLER),
                 "board {board}"
             );
-            let here = boards.boards[board].namespace();
+            let here = machine.namespace();
             let next = lan((board + 1) % 3);
             assert_eq!(ask(Some(&here), next, 8080, 9).await, thirds(lan(board)));
             let refused = dial(None, lan(board), 8081).await.unwrap_err();

@@ -197,10 +197,10 @@ mod tests {
 
     fn disk(state: DiskState) -> DataDisk {
         DataDisk {
-            name: Some("disk-00000001".to_owned()).filter(|_| state != Unused),
-            device: Some("sda".to_owned()).filter(|_| state != Missing),
-            path: Some("/disk".to_owned()).filter(|_| state != Unused),
-            consent: Some("shown".to_owned()).filter(|_| state != Missing),
+            name: (state != Unused).then_some("disk-00000001".to_owned()),
+            device: (state != Missing).then_some("sda".to_owned()),
+            path: (state != Unused).then_some("/disk".to_owned()),
+            consent: (state != Missing).then_some("shown".to_owned()),
             size: 1 << 40,
             state,
             ..DataDisk::default()

@@ -30,7 +30,7 @@ impl Board {
             };
             for _ in 0..*seconds {
                 self.seconds += 1;
-                let reading = Some(&reading).filter(|_| *status != SILENT);
+                let reading = (*status != SILENT).then_some(&reading);
                 self.watch.observe(Duration::from_secs(self.seconds), reading);
             }
             assert_eq!(self.watch.power(), *power, "row {row}: {status}");

@@ -301,7 +301,7 @@ mod tests {
                 let metrics = metrics(&[1, 2, 3], state, vote);
                 timer.note(&metrics, start);
                 let voted = Heard {
-                    voted: Some(vote).filter(|_| candidate != 1),
+                    voted: (candidate != 1).then_some(vote),
                     ..heard(start)
                 };
                 (timer.due(&metrics, voted, start).unwrap() - start).as_secs()

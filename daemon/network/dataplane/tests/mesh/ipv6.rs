@@ -81,7 +81,7 @@ fn every_board_answers_in_turn_and_the_caller_is_seen() {
         boards.boards[1].reopen().await;
         boards.boards[2].without_bridge_netfilter();
         let thirds = |seen: Ipv6Addr| BTreeMap::from(NAMES.map(|name| (format!("{name} saw {seen}"), 2)));
-        for board in 0..3 {
+        for (board, machine) in boards.boards.iter().enumerate() {
             assert_eq!(
                 ask(None, lan6(board), 8080, 6).await,
                 thirds(CALLER),
@@ -91,7 +91,7 @@ fn every_board_answers_in_turn_and_the_caller_is_seen() {
                 let answer = call_udp(None, lan6(board), 8080).await.unwrap();
                 assert!(answer.ends_with(&format!("saw {CALLER}")), "{answer}");
             }
-            let here = boards.boards[board].namespace();
+            let here = machine.namespace();
             assert_eq!(ask(Some(&here), lan6(board), 8080, 6).await, thirds(lan6(board)));
             let refused = call(None, lan6(board), 8081).await.unwrap_err();
             assert_eq!(refused.kind(), ErrorKind::ConnectionRefused);

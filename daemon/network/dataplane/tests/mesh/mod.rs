@@ -28,7 +28,7 @@ fn every_board_answers_in_turn_and_the_caller_is_seen() {
     place::run(async |place| {
         let mut boards = Boards::new(&place.dir).await;
         let _tasks = serving(&mut boards).await;
-        for board in 0..3 {
+        for (board, machine) in boards.boards.iter().enumerate() {
             assert_eq!(
                 ask(None, lan(board), 8080, 30).await,
                 thirds(CALLER),
@@ -39,7 +39,7 @@ fn every_board_answers_in_turn_and_the_caller_is_seen() {
                 assert!(answer.ends_with(&format!("saw {CALLER}")), "{answer}");
             }
             // The board itself, and its neighbour.
-            let here = boards.boards[board].namespace();
+            let here = machine.namespace();
             assert_eq!(ask(Some(&here), lan(board), 8080, 30).await, thirds(lan(board)));
             assert_eq!(
                 ask(Some(&here), Ipv4Addr::LOCALHOST, 8080, 30).await,

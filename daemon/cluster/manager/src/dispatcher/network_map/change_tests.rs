@@ -41,7 +41,7 @@ fn some_ports(rng: &mut StdRng) -> Vec<PortConfig> {
         host_ip: rng.random_ratio(1, 5).then_some(Ipv4Addr::LOCALHOST),
         ..PortConfig::default()
     };
-    Some(port).filter(|_| rng.random()).into_iter().collect()
+    rng.random::<bool>().then_some(port).into_iter().collect()
 }
 
 fn some_attachments(rng: &mut StdRng) -> Option<Vec<NetworkAttachmentConfig>> {
