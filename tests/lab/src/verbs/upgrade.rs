@@ -10,6 +10,7 @@ mod inventory;
 mod mixed;
 mod operations;
 mod recorded;
+mod snapshots;
 
 use std::path::Path;
 
@@ -73,6 +74,12 @@ impl Upgrade {
             return recorded::record(&self.from, &old);
         }
         let is_compatible = found::protocol(&old)? + 1 >= found::protocol(&daemon_binary())?;
+        if is_compatible {
+            story.step("managers of both releases send each other snapshots", log, || {
+                snapshots::cross_releases(&old)
+            })?;
+        }
+
         let lab = Lab::owned(
             "upgrade",
             Options {
