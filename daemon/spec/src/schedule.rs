@@ -3,6 +3,8 @@
 //!
 //! At daylight saving transitions, a skipped time fires right after the gap, and a repeated time fires once.
 
+mod lenient;
+
 use croner::Cron;
 use croner::errors::CronError;
 use croner::parser::{CronParser, Seconds, Year};
@@ -64,7 +66,10 @@ impl Schedule {
             .seconds(Seconds::Optional)
             .year(Year::Disallowed)
             .build();
-        let cron = parser.parse(fields).map_err(|error| syntax(error.to_string()))?;
+        let cron = parser.parse(fields).or_else(|error| {
+            let cron = lenient::normalize(fields).and_then(|fields| parser.parse(&fields).ok());
+            cron.ok_or_else(|| syntax(error.to_string()))
+        })?;
         let schedule = Self {
             text: text.to_owned(),
             cron,
@@ -255,6 +260,27 @@ mod tests {
     }
 
     #[test]
+    fn slips_that_release_0_4_0_accepted_keep_their_meaning() {
+        for (stored, meaning) in [
+            ("0 3, * * *", "0 3 * * *"),
+            ("0 0 3 * * ,sat,,sun", "0 3 * * 6,0"),
+            ("0 3 * mon *", "0 3 * 1 *"),
+            ("0 3 mon-fri * *", "0 3 1-5 * *"),
+            ("0 3 * * sat-sun,", "0 3 * * 6,0"),
+            ("0 3 * * 1,L", "0 3 * * 1"),
+            ("0 3 1 * L", "0 3 1 * *"),
+            ("0 3 , * 1", "0 3 * * 1"),
+            ("0 3 13, * +fri", "0 3 13 * +5"),
+            ("0 3 15W5 * *", "0 3 15W * *"),
+            ("0 3 * * 5#2L", "0 3 * * 5L"),
+        ] {
+            let [stored_times, meant_times] =
+                [stored, meaning].map(|text| times(text, "2026-01-01T00:00:00Z", 40));
+            assert_eq!(stored_times, meant_times, "{stored}");
+        }
+    }
+
+    #[test]
     fn nonsense_is_refused() {
         for text in [
             "",
@@ -265,6 +291,10 @@ mod tests {
             "TZ=Nowhere/Land 0 3 * * *",
             "TZ=Europe/Berlin",
             "0 3 * * * * 2027",
+            "0 3 * * L",
+            "0 3 1 * +",
+            "0 , 3 * * *",
+            "0 0 3 * , *",
         ] {
             assert!(Schedule::parse(text).is_err(), "{text}");
         }

@@ -194,6 +194,7 @@ mod tests {
             ("Sat 23:00-02:00", "27T01:00", None),
             ("Mon-Fri 00:00-24:00", "26T12:00", Some("28T00:00")),
             ("sat,sun 3:30-4:00 UTC", "26T12:00", Some("27T03:30")),
+            ("Sun, 03:00-05:00", "26T02:00", Some("27T03:00")),
         ] {
             let at = |time: &str| format!("2026-12-{time}:00Z").parse::<Timestamp>().unwrap();
             let found = UpdateWindow::parse(window).unwrap().closed_until(at(now));
