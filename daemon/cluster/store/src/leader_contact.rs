@@ -40,10 +40,12 @@ impl LeaderContact {
         }
     }
 
-    /// A leader spoke.
-    pub fn note(&self) {
+    /// The leader with this vote has sent entries or a heartbeat.
+    pub fn note(&self, vote: &Vote) {
         let mut heard = self.heard.lock();
-        (heard.leader, heard.closed) = (Instant::now(), None);
+        heard.leader = Instant::now();
+        heard.sender = Some(vote.leader_id.node_id);
+        heard.closed = None;
     }
 
     /// The port of the leader with this vote is closed.
@@ -59,11 +61,6 @@ impl LeaderContact {
     /// Waits for a doubt, or returns at once if one was raised since the last call.
     pub async fn doubted(&self) {
         self.doubts.notified().await;
-    }
-
-    /// The leader that spoke has this vote.
-    pub fn note_sender(&self, vote: &Vote) {
-        self.heard.lock().sender = Some(vote.leader_id.node_id);
     }
 
     /// This manager voted for another.

@@ -200,7 +200,7 @@ pub(crate) async fn handle(store: &Store, verb: Verb, body: Bytes) -> Result<Byt
             if !request.vote.committed {
                 return Err(HandleError::Malformed("a heartbeat of no leader".to_owned()));
             }
-            contact.note_sender(&request.vote);
+            contact.note(&request.vote);
             if !request.entries.is_empty() {
                 snapshots.abandon();
             }
@@ -238,11 +238,13 @@ mod tests {
     async fn a_heartbeat_with_a_candidates_vote_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         let store = crate::tests::TestCluster::default().open(dir.path(), 1).await;
+        let opened_at = store.leader_heard_at();
         for (vote, is_accepted) in [(Vote::new(5, 2), false), (Vote::new_committed(5, 2), true)] {
             let answer = store
                 .handle(Verb::Append, encode(&heartbeat(vote)).unwrap())
                 .await;
             assert_eq!(answer.is_ok(), is_accepted, "{vote}");
+            assert_eq!(store.leader_heard_at() != opened_at, is_accepted, "{vote}");
         }
     }
 

@@ -127,9 +127,6 @@ impl Store {
     /// # Errors
     /// [`HandleError`]
     pub async fn handle(&self, verb: Verb, body: Bytes) -> Result<Bytes, HandleError> {
-        if verb == Verb::Append {
-            self.leader_contact.note();
-        }
         network::handle(self, verb, body).await
     }
 
