@@ -67,7 +67,7 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
         addresses.reached.clone(),
         board.key.clone(),
         own.mdns_scope(),
-    )?;
+    );
     let (survey, sources) = Survey::new(own, &discovery, shutdown.clone());
     let sockets = Sockets::bind(&config, page)?;
     let inputs = Inputs {

@@ -7,6 +7,7 @@ use bramble_e2e::{
 };
 use lab::{Board, Lab};
 use std::fs;
+use std::net::UdpSocket;
 use std::process::Command;
 
 /// Cards that one person wrote with Raspberry Pi Imager, which asks for no cluster, make one by themselves. Another person's, with the
@@ -65,6 +66,27 @@ fn founders_that_were_alone() -> Result<()> {
         })?;
     }
     lab.part("one of them is removed", || a_removed_node_is_locked_out(&lab))
+}
+
+/// A PC may have a program that doesn't share mDNS's port.
+#[test]
+fn a_board_runs_while_the_mdns_port_is_taken_and_joins_once_it_is_free() -> Result<()> {
+    let lab = Lab::prepare("mdns-taken", 2)?;
+    let board = lab.board(2);
+    board.power_on()?;
+    let holder = board.in_network(|| Ok(UdpSocket::bind("0.0.0.0:5353")?))?;
+
+    lab.start_all()?;
+    until(&lab, board, "info --format {{.Name}}", |name| {
+        name.trim() == "board-2"
+    })?;
+    lab.wait_for("the warning in the log", bramble_e2e::TIMEOUT, || {
+        let log = fs::read_to_string(board.log())?;
+        Ok(log.contains("starting mDNS failed").then_some(()))
+    })?;
+
+    drop(holder);
+    lab.ready()
 }
 
 /// The first board that is on founds the cluster alone, with a join key that was mistyped on its card. Both boards say what is wrong, and are in

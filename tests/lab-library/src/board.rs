@@ -27,8 +27,9 @@ use crate::{
     faketime::{NO_SHARED_MEMORY, preload},
     faults::disk,
     http::{Request, Response},
+    load::inside,
     net,
-    paths::Name,
+    paths::{Name, netns},
     sandbox::{Sandbox, runs},
     silence,
 };
@@ -102,6 +103,17 @@ impl Board {
     /// The name of its network namespace.
     pub fn netns(&self) -> &str {
         &self.sandbox.netns
+    }
+
+    /// Runs work on a thread in the board's network. Sockets that it makes stay there.
+    ///
+    /// # Errors
+    /// Those of the work.
+    pub fn in_network<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        inside(&netns(self.netns()), work)
     }
 
     /// The unix socket of its Engine API.

@@ -46,8 +46,7 @@ fn board_with(scope: Scope, key: &str, hostname: &str, address: &str) -> Discove
         tokio::sync::watch::channel(Vec::new()).1,
         key.into(),
         scope,
-    )
-    .unwrap();
+    );
     let announcement = Announcement {
         board: key.into(),
         hostname: hostname.into(),

@@ -23,6 +23,6 @@ pub use announcement::{Announcement, Role};
 pub use cluster_name::ClusterName;
 pub use combined::combine;
 pub use host::label;
-pub use mdns::{Discovery, DiscoveryError, DuplicateAddresses, Scope};
+pub use mdns::{Discovery, DuplicateAddresses, Scope};
 pub use peers::Peer;
 pub use router::router_address;

@@ -3,18 +3,13 @@
 use crate::Announcement;
 use crate::cluster_name::ClusterName;
 use crate::peers::{Peer, Peers};
-use crate::responder::{Announced, Responder, Supervisor};
+use crate::responder::{Announced, Supervisor};
 use mdns_sd::IfPredicate;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
-
-/// A failure of mDNS.
-#[derive(Debug, thiserror::Error)]
-#[error("mDNS: {0}")]
-pub struct DiscoveryError(#[from] mdns_sd::Error);
 
 /// Announces this board and finds others, until it is closed or dropped.
 pub struct Discovery {
@@ -40,17 +35,14 @@ pub enum Scope {
 
 impl Discovery {
     /// Starts to listen, where `chosen` says so of an interface's name and address; it is asked again when the board's `addresses` change.
-    ///
-    /// # Errors
-    /// [`DiscoveryError`]
+    /// While another program has mDNS's port to itself, the board runs without mDNS.
     pub fn start(
         chosen: impl Fn(&str, IpAddr) -> bool + Send + Sync + 'static,
         addresses: watch::Receiver<Vec<IpAddr>>,
         me: String,
         scope: Scope,
-    ) -> Result<Self, DiscoveryError> {
+    ) -> Self {
         let interfaces = IfPredicate::new(move |interface| chosen(&interface.name, interface.ip()));
-        let responder = Responder::start(&interfaces, scope)?;
         let (announced, cluster_name) = (watch::Sender::new(None), watch::Sender::new(Vec::new()));
         let supervisor = Supervisor {
             interfaces,
@@ -64,14 +56,14 @@ impl Discovery {
             duplicates: watch::Sender::default(),
         };
         let (stop, stopped) = oneshot::channel();
-        Ok(Self {
+        Self {
             peers: supervisor.peers.subscribe(),
             duplicates: supervisor.duplicates.subscribe(),
             announced,
             cluster_name,
             stop,
-            task: tokio::spawn(supervisor.run(responder, stopped)),
-        })
+            task: tokio::spawn(supervisor.run(stopped)),
+        }
     }
 
     /// Answers to exactly these names as well as to the host name, unless another machine does.

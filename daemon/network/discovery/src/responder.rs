@@ -1,6 +1,6 @@
 //! The mDNS responder, and the task that restarts it when its cache overflows.
 //!
-//! mdns-sd caches whatever anybody on the LAN announces, for as long as the sender asks, and has neither a limit nor a way to flush.
+//! mdns-sd caches whatever anybody on the LAN announces. Its own limit is too high for a board, and it has no way to flush.
 
 use crate::cluster_name::{self, ClusterName};
 use crate::host::{self, Host};
@@ -12,6 +12,7 @@ use mdns_sd::{
     DaemonEvent, IfKind, IfPredicate, Receiver, ResolvedService, ScopedIp, ServiceDaemon, ServiceEvent,
     ServiceInfo,
 };
+use model::Backoff;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +35,9 @@ const MAX_TIMERS: i64 = 1 << 18;
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The same while the cache does not grow. The packet filter bounds what can arrive meanwhile.
 const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// After a failure to start or to announce.
+/// After a failure to start, which may last as long as the board runs.
+const START_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
+/// After a failure to announce.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Between two warnings of restarts.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -50,7 +53,7 @@ pub(crate) struct Announced {
 }
 
 /// A running mdns-sd that browses for boards.
-pub(crate) struct Responder {
+struct Responder {
     daemon: FreshDaemon,
     interface_events: Receiver<DaemonEvent>,
     /// `None` with [`Scope::Names`].
@@ -58,7 +61,7 @@ pub(crate) struct Responder {
 }
 
 impl Responder {
-    pub fn start(interfaces: &IfPredicate, scope: Scope) -> Result<Self, mdns_sd::Error> {
+    fn start(interfaces: &IfPredicate, scope: Scope) -> Result<Self, mdns_sd::Error> {
         let daemon = FreshDaemon::start(interfaces)?;
         daemon.0.set_ip_check_interval(LOOK)?;
         Ok(Self {
@@ -136,28 +139,30 @@ pub(crate) struct Supervisor {
 
 impl Supervisor {
     /// Runs until the sender of `stop` is dropped.
-    pub async fn run(mut self, mut responder: Responder, mut stop: oneshot::Receiver<()>) {
+    pub async fn run(mut self, mut stop: oneshot::Receiver<()>) {
         let mut last_warning: Option<Instant> = None;
-        loop {
+        let responder = loop {
+            let responder = tokio::select! {
+                _ = &mut stop => return,
+                responder = start_with_retries(&self.interfaces, self.scope) => responder,
+            };
+
             let is_first = last_warning.is_none();
             tokio::select! {
                 biased;
-                _ = &mut stop => break,
+                _ = &mut stop => break responder,
                 () = Box::pin(self.serve(&responder, is_first)) => {}
             }
+
             if last_warning.is_none_or(|last| last.elapsed() >= WARNING_INTERVAL) {
                 last_warning = Some(Instant::now());
                 tracing::warn!("too many mDNS records are announced on the LAN, flushing the cache");
             }
             // Without interfaces it sends no goodbyes, so this board stays in others' caches.
             let _ = responder.daemon.0.disable_interface(IfKind::All);
-            drop(responder);
             self.table.doubt_all(Instant::now());
-            responder = tokio::select! {
-                _ = &mut stop => return,
-                responder = restart(&self.interfaces, self.scope) => responder,
-            };
-        }
+        };
+
         if let Ok(done) = responder.daemon.0.shutdown() {
             let _ = timeout(GOODBYE_TIMEOUT, done.recv_async()).await;
         }
@@ -219,13 +224,17 @@ impl Supervisor {
     }
 }
 
-async fn restart(interfaces: &IfPredicate, scope: Scope) -> Responder {
+async fn start_with_retries(interfaces: &IfPredicate, scope: Scope) -> Responder {
+    let mut backoff = START_BACKOFF;
     loop {
         match Responder::start(interfaces, scope) {
             Ok(responder) => return responder,
-            Err(error) => tracing::warn!(%error, "restarting mDNS failed, retrying"),
+            Err(error) if backoff.is_reset() => {
+                tracing::warn!(%error, "starting mDNS failed, retrying; stop any program that does not share UDP port 5353");
+            }
+            Err(_) => {}
         }
-        sleep(RETRY_DELAY).await;
+        sleep(backoff.advance()).await;
     }
 }
 

@@ -15,7 +15,6 @@ async fn last_role_is_seen(name: &str, bursts: &[&[Role]]) {
             key,
             Scope::NamesAndBoards,
         )
-        .unwrap()
     };
     let (board, observer) = (start(key.clone()), start(format!("{key}observer")));
     let address = IpAddr::from([127, 0, 0, 7]);
