@@ -18,7 +18,8 @@ pub(crate) enum Refusal {
 /// The reason for refusing a piece of a snapshot.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub(crate) enum PieceError {
-    #[error("the manager lacks the snapshot's pieces before byte {}", got.offset)]
+    /// The receiver lacks earlier pieces, or needs a later snapshot. Release 0.4.0 can read no other reason.
+    #[error("the manager refused the snapshot at byte {}", got.offset)]
     SnapshotMismatch { expect: Position, got: Position },
 }
 

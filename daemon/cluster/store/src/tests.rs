@@ -11,3 +11,4 @@ mod replication;
 mod snapshots;
 
 pub use cluster::{TestCluster, TestSeal, create_service, wait_for_service};
+pub use replication::create_large;

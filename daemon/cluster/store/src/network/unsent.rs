@@ -90,6 +90,8 @@ mod tests {
     use crate::link::LastContacts;
     use crate::network::Network;
     use crate::reply::Reply;
+    use crate::request::Request;
+    use crate::tests::create_large;
     use crate::transport::{Transport, Verb};
     use crate::types::log_id;
     use crate::types::{Entry, ManagerNode, Member, Vote};
@@ -181,6 +183,25 @@ mod tests {
             assert_eq!(send(&mut link).await, Some(answer), "{has}");
             assert_eq!(follower.sent.load(SeqCst), sent, "{has}");
         }
+    }
+
+    #[tokio::test]
+    async fn entries_that_exceed_a_message_are_sent_singly() {
+        let entry = |index| Entry {
+            log_id: id(index),
+            payload: EntryPayload::Normal(Request::new(create_large("large")).unwrap()),
+        };
+        let rpc = AppendEntriesRequest::<Types> {
+            vote: Vote::new_committed(1, 1),
+            prev_log_id: Some(id(10)),
+            entries: vec![entry(11), entry(12)],
+            leader_commit: None,
+        };
+
+        let (follower, mut link) = follower(10, usize::MAX).await;
+        let reply = link.send_entries(&rpc).await.ok();
+        assert_eq!(reply, Some(AppendReply::PartialSuccess(Some(id(11)))));
+        assert_eq!(follower.sent.load(SeqCst), 1);
     }
 
     #[tokio::test]

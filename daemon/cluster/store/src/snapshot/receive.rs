@@ -103,6 +103,7 @@ impl Receiver {
                 });
                 let installed = installing.await.map_err(|_| HandleError::Stopped)?;
                 let installed = installed.map_err(|_| HandleError::Stopped)?;
+                tracing::info!("received the leader's snapshot");
                 Ok(Ok(PieceReply { vote: installed.vote }))
             }
         }

@@ -48,7 +48,11 @@ pub(crate) async fn send(
             data: data.into(),
         };
         let answer = send_piece(link, &piece).await?;
-        if done || answer.vote > vote {
+        if answer.vote > vote {
+            return Ok(SnapshotResponse::new(answer.vote));
+        }
+        if done {
+            tracing::info!(node = %link.peer.node, size, "sent a snapshot to a manager that lagged");
             return Ok(SnapshotResponse::new(answer.vote));
         }
         offset = after;

@@ -120,7 +120,7 @@ async fn managers_whose_cards_are_slow_commit_all_the_same() {
 }
 
 /// A transaction as large as one may be.
-fn create_large(name: &str) -> Transaction {
+pub fn create_large(name: &str) -> Transaction {
     let mut service = Service {
         id: name.into(),
         ..Service::default()

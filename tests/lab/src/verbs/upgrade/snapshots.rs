@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, ffi::OsString, fs, path::Path};
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, bail};
 use lab::{
     Board, Lab, Options,
-    ask::{docker, insist, script, words},
+    ask::{TIMEOUT, docker, insist, script, words},
 };
 
 use super::{BOARDS, update};
@@ -25,11 +25,25 @@ pub fn cross_releases(old: &Path) -> Result<()> {
     lab.start_all()?;
     lab.ready()?;
 
-    // Both managers that stay have the release that is to send.
+    // Both managers that stay have the release that is to send. Only today's daemon logs a transfer.
     update(lab, 2)?;
     catches_up(lab, 2, [1, 3])?;
+    has_logged(lab, &[2], "received the leader's snapshot")?;
+
     update(lab, 3)?;
-    catches_up(lab, 1, [2, 3])
+    catches_up(lab, 1, [2, 3])?;
+    has_logged(lab, &[2, 3], "sent a snapshot to a manager that lagged")
+}
+
+fn has_logged(lab: &Lab, boards: &[usize], line: &str) -> Result<()> {
+    lab.wait_for(&format!("the log line '{line}'"), TIMEOUT, || {
+        for &number in boards {
+            if fs::read_to_string(lab.board(number).log())?.contains(line) {
+                return Ok(Some(()));
+            }
+        }
+        Ok(None)
+    })
 }
 
 fn catches_up(lab: &Lab, lagging: usize, others: [usize; 2]) -> Result<()> {
@@ -48,14 +62,8 @@ fn catches_up(lab: &Lab, lagging: usize, others: [usize; 2]) -> Result<()> {
 
     // Without the third manager, a commit needs the snapshot's receiver.
     third.stop()?;
-    let before = snapshot_files(lagging)?;
     lagging.start()?;
     commit("started")?;
-    ensure!(
-        snapshot_files(lagging)? != before,
-        "{} got no snapshot",
-        lagging.name()
-    );
     third.start()?;
     lab.ready()
 }
