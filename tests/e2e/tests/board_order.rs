@@ -1,8 +1,9 @@
-//! A board starts and stops an app's services in the order of their dependencies, also without a leader.
+//! A board starts and stops an app's services in the order of their dependencies, also without a leader. A task starts after its
+//! predecessor has stopped.
 
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble};
-use lab::Lab;
+use bramble_e2e::{TIMEOUT, bramble, docker, insist, manager_and_worker, settled, until, words_with};
+use lab::{Board, Lab};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
@@ -41,14 +42,9 @@ fn a_reboot_follows_dependencies_and_grace_periods() -> Result<()> {
     )
     .ok()?;
 
-    let log = board.state_dir().join("volumes/order_log/_data/order");
-    let lines = |count: usize| {
-        lab.wait_for("the services", TIMEOUT, || {
-            let lines: Vec<String> = fs::read_to_string(&log)?.lines().map(str::to_owned).collect();
-            Ok((lines.len() >= count).then_some(lines))
-        })
-    };
-    lines(2)?;
+    has_order(lab, board, "db-up slow-up")?;
+    let tasks = || docker(board, "service ps --quiet order_db");
+    let before = tasks()?;
 
     // The daemon asks systemd whether the whole board stops.
     let systemctl = board.hardware().join("usr/bin/systemctl");
@@ -60,10 +56,54 @@ fn a_reboot_follows_dependencies_and_grace_periods() -> Result<()> {
     board.power_off()?;
     board.start()?;
 
-    let order = lines(6)?.join(" ");
-    ensure!(
-        order == "db-up slow-up slow-stop db-stop db-up slow-up",
-        "{order}"
+    has_order(lab, board, "db-up slow-up slow-stop db-stop db-up slow-up")?;
+    lab.ready()?;
+    ensure!(tasks()? == before, "the reboot has replaced tasks");
+    Ok(())
+}
+
+/// Two databases on one volume would ruin it.
+#[test]
+fn a_task_never_runs_beside_its_predecessor_on_a_volume() -> Result<()> {
+    const PROGRAM: &str =
+        "trap 'sleep 5; echo stop >>/log/order; exit' TERM; echo up >>/log/order; sleep 999 & wait";
+
+    let lab = &Lab::up("predecessors", 2)?;
+    let (manager, worker) = manager_and_worker(lab);
+    let (manager, worker) = (lab.board(manager), lab.board(worker));
+    let line = format!(
+        "service create --detach --name db --constraint node.hostname=={} --mount src=order_log,dst=/log busybox sh -c",
+        worker.name()
     );
+    let create = || insist(lab, manager, &words_with(&line, PROGRAM));
+    create()?;
+    has_order(lab, worker, "up")?;
+
+    lab.part("the board returns after the leader has replaced its task", || {
+        settled(lab, manager, "db", 1)?;
+        worker.cut()?;
+        until(lab, manager, "service ps --quiet db", |ids| {
+            ids.lines().count() == 2
+        })?;
+        worker.heal()?;
+        has_order(lab, worker, "up stop up")
+    })?;
+    lab.part("the service is removed and created again", || {
+        settled(lab, manager, "db", 1)?;
+        docker(manager, "service rm db")?;
+        create()?;
+        has_order(lab, worker, "up stop up stop up")
+    })
+}
+
+/// Waits until the services have written as many lines as expected, and compares them.
+fn has_order(lab: &Lab, board: &Board, expected: &str) -> Result<()> {
+    let log = board.state_dir().join("volumes/order_log/_data/order");
+    let order = lab.wait_for("the services' lines", TIMEOUT, || {
+        let text = fs::read_to_string(&log)?;
+        let lines: Vec<&str> = text.lines().collect();
+        Ok((lines.len() >= expected.split(' ').count()).then(|| lines.join(" ")))
+    })?;
+    ensure!(order == expected, "{order}");
     Ok(())
 }

@@ -18,6 +18,7 @@ mod network_maps;
 mod network_state;
 mod node_info;
 mod order;
+mod predecessors;
 mod reachability;
 mod retries;
 mod session;

@@ -258,7 +258,7 @@ async fn end_task(
     }
 }
 
-fn grace(task: &Task) -> Duration {
+pub(crate) fn grace(task: &Task) -> Duration {
     let nanos = task
         .spec
         .container_spec

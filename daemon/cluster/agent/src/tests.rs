@@ -2,6 +2,7 @@
 
 mod fake;
 mod networks;
+mod predecessors;
 mod session;
 mod suspension;
 mod tasks;

@@ -8,6 +8,7 @@ use crate::interrupted_tasks::InterruptedTasks;
 use crate::network_maps::{NetworkMapFile, NetworkMapWriter};
 use crate::network_state::{self, NetworkState};
 use crate::order::{self, Boot};
+use crate::predecessors::Writer;
 use crate::storage::{Storage, StorageError, TaskChange};
 use crate::suspension::Suspension;
 use crate::task;
@@ -173,16 +174,20 @@ impl Worker {
         let puts = tasks.iter().map(|task| TaskChange::Put(Box::new(task.clone())));
         let notes: Vec<TaskChange> = puts.chain(gone.iter().cloned().map(TaskChange::Gone)).collect();
         self.state.write(&writing, notes).await;
-        for task in tasks {
-            if let Some(driver) = self.enter(task, false) {
-                self.state.drivers.spawn(driver);
-            }
-        }
+
+        // A task looks for its predecessor among the entries, so all entries are up to date before a new task is driven.
+        let drivers: Vec<_> = tasks
+            .into_iter()
+            .filter_map(|task| self.enter(task, false))
+            .collect();
         for id in gone {
             // Its driver removes what is left of it, then the entry.
             if let Some(entry) = self.state.entries.lock().get(&id) {
                 entry.assigned.send_replace(None);
             }
+        }
+        for driver in drivers {
+            self.state.drivers.spawn(driver);
         }
     }
 
@@ -300,7 +305,15 @@ impl Worker {
         self.state.engine.executor.track(&task);
         let (id, status) = (task.id.clone(), task.status.clone());
         let (assigned, newest) = watch::channel(Some(task.clone()));
-        entries.insert(id, Entry { status, assigned });
+        let writer = Writer::of(&task);
+        entries.insert(
+            id,
+            Entry {
+                status,
+                assigned,
+                writer,
+            },
+        );
         drop(entries);
         let state = self.state.clone();
         // Managers don't know yet of a task that was rejected when it came.

@@ -2,6 +2,7 @@
 
 use crate::interrupted_tasks::InterruptedTasks;
 use crate::network_state::NetworkState;
+use crate::predecessors::Writer;
 use crate::storage::{Storage, StorageError, TaskChange, failing};
 use exec::Engine;
 use model::network_map::NetworkMap;
@@ -53,6 +54,8 @@ pub(crate) struct Entry {
     pub status: TaskStatus,
     /// The task as managers want it; `None` once it is no longer ours.
     pub assigned: watch::Sender<Option<Task>>,
+    /// Set if a successor has to wait for its stop.
+    pub writer: Option<Box<Writer>>,
 }
 
 impl Entry {

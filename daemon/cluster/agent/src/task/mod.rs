@@ -13,12 +13,13 @@ pub(crate) use assignment::differs;
 pub(crate) use reports::is_held_back;
 
 use crate::network_state;
+use crate::predecessors;
 use crate::retries::Retries;
 use crate::worker_state::WorkerState;
 use assignment::Assignment;
 use exec::{Controller, Error, Step};
 use model::errdefs::Reason;
-use model::{Backoff, DiskFault, LastMessage, Task, TaskState};
+use model::{Backoff, DiskFault, LastMessage, Task, TaskState, TaskStatus};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -198,7 +199,7 @@ impl Driver {
             return true;
         }
         let outcome = tokio::select! {
-            outcome = exec::step(task, controller, &*worker.now) => outcome,
+            outcome = take_step(worker, task, controller) => outcome,
             () = worker.suspension.until(task, true), if step != Step::Shutdown => return true,
             () = self.assignment.interrupted(task), if step != Step::Shutdown => return true,
             () = reports::progress(worker, task, controller), if step == Step::Prepare => return true,
@@ -313,6 +314,17 @@ impl Driver {
             }
         }
     }
+}
+
+async fn take_step(
+    worker: &WorkerState,
+    task: &Task,
+    controller: &dyn Controller,
+) -> Result<Option<TaskStatus>, Error> {
+    if exec::next(task) == Step::Move(TaskState::Starting) {
+        Box::pin(predecessors::await_stop(worker, task)).await;
+    }
+    exec::step(task, controller, &*worker.now).await
 }
 
 /// Returns the delay before retrying a step; `None` after the last attempt. While containerd can't tell whether a stopping task still

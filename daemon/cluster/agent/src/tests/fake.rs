@@ -31,6 +31,8 @@ pub(super) struct Fake {
     pub failing_updates: Arc<AtomicUsize>,
     /// So many more times nobody can say how a container is.
     pub unknown: Arc<AtomicUsize>,
+    /// Stops wait for it.
+    pub stop: Option<Arc<Notify>>,
     /// Removals wait for it.
     pub removal: Option<Arc<Notify>>,
 }
@@ -81,6 +83,9 @@ impl Controller for One {
     }
     async fn shutdown(&self) -> Result<(), Error> {
         self.did("shutdown");
+        if let Some(stop) = &self.fake.stop {
+            stop.notified().await;
+        }
         if self.fake.stubborn {
             std::future::pending::<()>().await;
         }

@@ -21,6 +21,16 @@ impl Parts {
         }
         tracing::info!("the board is shutting down: stopping its tasks");
         appliance::slots::restart::extend_stop_timeout(TASKS_TIMEOUT + REST);
+
+        // During a slow stop, the leader would count its own board as down and replace the tasks, which have no other board to go to.
+        let is_alone = self
+            .node
+            .store()
+            .is_some_and(|store| store.view().nodes().count() == 1);
+        if is_alone {
+            self.quorum.close().await;
+        }
+
         tasks.switch_off(TASKS_TIMEOUT).await;
         self.engine.replication.switch_off().await;
     }
