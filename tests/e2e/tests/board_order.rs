@@ -71,12 +71,14 @@ fn a_task_never_runs_beside_its_predecessor_on_a_volume() -> Result<()> {
     let lab = &Lab::up("predecessors", 2)?;
     let (manager, worker) = manager_and_worker(lab);
     let (manager, worker) = (lab.board(manager), lab.board(worker));
-    let line = format!(
-        "service create --detach --name db --constraint node.hostname=={} --mount src=order_log,dst=/log busybox sh -c",
-        worker.name()
-    );
-    let create = || insist(lab, manager, &words_with(&line, PROGRAM));
-    create()?;
+    let create = |name: &str| {
+        let line = format!(
+            "service create --detach --name {name} --constraint node.hostname=={} --mount src=order_log,dst=/log busybox sh -c",
+            worker.name()
+        );
+        insist(lab, manager, &words_with(&line, PROGRAM))
+    };
+    create("db")?;
     has_order(lab, worker, "up")?;
 
     lab.part("the board returns after the leader has replaced its task", || {
@@ -88,10 +90,10 @@ fn a_task_never_runs_beside_its_predecessor_on_a_volume() -> Result<()> {
         worker.heal()?;
         has_order(lab, worker, "up stop up")
     })?;
-    lab.part("the service is removed and created again", || {
+    lab.part("a new service takes over the volume of a removed service", || {
         settled(lab, manager, "db", 1)?;
         docker(manager, "service rm db")?;
-        create()?;
+        create("renamed")?;
         has_order(lab, worker, "up stop up stop up")
     })
 }

@@ -1,10 +1,10 @@
 //! Keeps a task from starting on data that its predecessor on this board still has open.
 //!
 //! The leader can't ensure that alone. It doesn't wait for the tasks of a board that is down, which may return with them running, nor for
-//! those of a service that was removed and created again.
+//! those of a removed service, whose data another service may take over at once, as after a rename in a compose file.
 
 use crate::order;
-use crate::worker_state::{Entry, WorkerState};
+use crate::worker_state::WorkerState;
 use model::{Task, TaskState};
 use std::time::Duration;
 
@@ -37,15 +37,18 @@ impl Writer {
         })
     }
 
-    /// Different replicas and services share data on purpose.
-    fn conflicts_with(&self, other: &Self) -> bool {
-        self.service_name == other.service_name
-            && self.slot == other.slot
-            && self.sources.iter().any(|source| other.sources.contains(source))
+    /// True if this writer takes over from a writer that stops. Replicas and services that stay share their data on purpose.
+    fn succeeds(&self, other: &Self, is_removed: bool) -> bool {
+        let takes_place = if self.service_name == other.service_name {
+            self.slot == other.slot
+        } else {
+            is_removed
+        };
+        takes_place && self.sources.iter().any(|source| other.sources.contains(source))
     }
 }
 
-/// Waits until the stopping tasks of the same replica have ended, if they write to the same data.
+/// Waits until a task's predecessors have ended.
 pub(crate) async fn await_stop(worker: &WorkerState, task: &Task) {
     let Some(writer) = Writer::of(task) else { return };
     let mut statuses = worker.changed.subscribe();
@@ -67,14 +70,18 @@ pub(crate) async fn await_stop(worker: &WorkerState, task: &Task) {
 /// The longest grace period among a writer's predecessors; none once all have ended.
 fn longest_grace(worker: &WorkerState, writer: &Writer) -> Option<Duration> {
     let entries = worker.entries.lock();
-    let stopping = entries.values().filter(|entry| is_stopping(entry));
-    let others = stopping.filter_map(|entry| entry.writer.as_deref());
-    let predecessors = others.filter(|other| other.conflicts_with(writer));
-    predecessors.map(|other| other.grace).max()
-}
+    let graces = entries.values().filter_map(|entry| {
+        let other = entry.writer.as_deref()?;
+        let desired = entry
+            .assigned
+            .borrow()
+            .as_ref()
+            .map_or(TaskState::Remove, |task| task.desired_state);
 
-/// A start-first update wants the old task until the new task runs, so its tasks overlap as the user has asked.
-fn is_stopping(entry: &Entry) -> bool {
-    let may_have_process = matches!(entry.status.state, TaskState::Starting | TaskState::Running);
-    may_have_process && !entry.assigned.borrow().as_ref().is_some_and(Task::is_wanted)
+        // A start-first update wants the old task until the new task runs, so its tasks overlap as the user has asked.
+        let may_have_process = matches!(entry.status.state, TaskState::Starting | TaskState::Running);
+        let is_stopping = may_have_process && desired >= TaskState::Shutdown;
+        (is_stopping && writer.succeeds(other, desired == TaskState::Remove)).then_some(other.grace)
+    });
+    graces.max()
 }

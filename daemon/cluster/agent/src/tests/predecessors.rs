@@ -4,9 +4,13 @@ use super::*;
 use model::{ContainerSpec, Mount};
 use tokio::sync::Notify;
 
+fn of_service(name: &str, mut task: Task) -> Task {
+    name.clone_into(&mut task.origin.service_name);
+    task
+}
+
 fn replica(id: &str, desired: TaskState, slot: u64, volume: &str) -> Task {
-    let mut task = task(id, desired);
-    "db".clone_into(&mut task.origin.service_name);
+    let mut task = of_service("db", task(id, desired));
     task.slot = Some(slot);
     task.spec.container_spec = Some(ContainerSpec {
         mounts: Some(vec![Mount {
@@ -34,10 +38,15 @@ async fn open_with_old_task() -> (TempDir, Fake, Worker, Arc<Notify>) {
 
 #[tokio::test]
 async fn a_task_starts_after_its_predecessor_has_stopped() {
-    // The leader has replaced the old task, or has forgotten it.
-    for old in [Some(replica("old", TaskState::Shutdown, 1, "data")), None] {
+    // The leader has replaced the old task, has forgotten it, or has removed its service.
+    for (old, service) in [
+        (Some(TaskState::Shutdown), "db"),
+        (None, "db"),
+        (Some(TaskState::Remove), "renamed"),
+    ] {
         let (_dir, fake, worker, stop) = open_with_old_task().await;
-        let new = replica("new", TaskState::Running, 1, "data");
+        let old = old.map(|desired| replica("old", desired, 1, "data"));
+        let new = of_service(service, replica("new", TaskState::Running, 1, "data"));
         worker
             .assign([new].into_iter().chain(old).collect(), vec![], true)
             .await;
@@ -54,16 +63,17 @@ async fn a_task_starts_after_its_predecessor_has_stopped() {
 }
 
 #[tokio::test]
-async fn other_replicas_other_data_and_start_first_updates_do_not_wait() {
-    for (old, slot, volume) in [
-        (TaskState::Shutdown, 2, "data"),
-        (TaskState::Shutdown, 1, "other"),
-        (TaskState::Running, 1, "data"),
+async fn other_replicas_services_and_data_and_start_first_updates_do_not_wait() {
+    for (old, service, slot, volume) in [
+        (TaskState::Remove, "db", 2, "data"),
+        (TaskState::Shutdown, "web", 1, "data"),
+        (TaskState::Shutdown, "db", 1, "other"),
+        (TaskState::Running, "db", 1, "data"),
     ] {
         let (_dir, _fake, worker, _stop) = open_with_old_task().await;
         let tasks = vec![
             replica("old", old, 1, "data"),
-            replica("new", TaskState::Running, slot, volume),
+            of_service(service, replica("new", TaskState::Running, slot, volume)),
         ];
         worker.assign(tasks, vec![], true).await;
         comes_to(&worker, "new", TaskState::Running).await;
