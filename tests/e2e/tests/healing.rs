@@ -148,6 +148,8 @@ fn an_only_copy_is_named(lab: &Lab, board: &Board) -> Result<()> {
         board,
         "docker commit notes built:1 && docker save -o /run/built.tar built:1",
     )?;
+    // Until containerd has collected the layer's archive, the board repairs the layer from that archive. Removing a name collects at once.
+    script(board, "docker tag built:1 spare && docker rmi spare")?;
     for note in in_layers(board, "note")? {
         fs::write(note, "lost\n")?;
     }
