@@ -4,7 +4,6 @@ use clap::{Parser, Subcommand};
 use cli::backup::{self, RESTORE_EXAMPLES, Restore};
 use cli::help;
 use cli::program::{self, done};
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use bramble_cli as cli;
@@ -18,10 +17,9 @@ Only the boards have the commands discovery and membership.";
 #[derive(Parser)]
 #[command(name = "bramble", bin_name = "bramble", version = model::VERSION_LINE, after_help = help::footer(CHOOSING_A_CLUSTER))]
 struct Arguments {
-    /// Docker context of the cluster, or its file [default: DOCKER_CONTEXT].
-    // The docker command has this option before the subcommand. Clap passes the value on to the subcommand's option of the same name.
-    #[arg(long, value_name = "NAME", global = true, display_order = 901)]
-    context: Option<PathBuf>,
+    // The docker command has such options before the subcommand. Clap passes their values on to the subcommand's options of the same names.
+    #[command(flatten)]
+    socket: cli::Socket,
     #[command(subcommand)]
     command: Command,
 }
