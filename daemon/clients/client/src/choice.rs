@@ -55,9 +55,13 @@ impl Choice {
 
     fn resolve(&self, defaults: &Defaults) -> anyhow::Result<Context> {
         let host = self.host.as_ref().or(defaults.host.as_ref());
-        let name = match (&self.context, host, &defaults.context) {
-            (Some(name), ..) | (None, None, Some(name)) => Some(name.clone()),
-            (None, None, None) if !defaults.is_board => contexts::current(&defaults.docker_config)?,
+        // Errors advise naming another manager while the context's manager is off.
+        let lacks_certificate =
+            self.host.as_deref().is_some_and(Host::is_tcp) && defaults.certificates.is_none();
+        let needs_context = host.is_none() || lacks_certificate;
+        let name = match (&self.context, needs_context, &defaults.context) {
+            (Some(name), ..) | (None, true, Some(name)) => Some(name.clone()),
+            (None, true, None) if !defaults.is_board => contexts::current(&defaults.docker_config)?,
             _ => None,
         };
 
