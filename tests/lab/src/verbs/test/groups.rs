@@ -30,8 +30,8 @@ pub fn all_pieces() -> impl Iterator<Item = &'static Piece> {
 /// Partitions by hash keep a story in its piece when other stories are added.
 pub const STORIES: &[Piece] = &[
     piece("stories-1", 12, &[&BUILD], OtherStories("hash:1/4")),
-    piece("stories-2", 15, &[&BUILD], OtherStories("hash:2/4")),
-    piece("stories-3", 16, &[&BUILD], OtherStories("hash:3/4")),
+    piece("stories-2", 22, &[&BUILD], OtherStories("hash:2/4")),
+    piece("stories-3", 18, &[&BUILD], OtherStories("hash:3/4")),
     piece("stories-4", 24, &[&BUILD], OtherStories("hash:4/4")),
 ];
 
