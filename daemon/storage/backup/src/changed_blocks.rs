@@ -62,9 +62,9 @@ impl ChangedBlocks {
 /// Starts to trace the file system with this device number, or logs why that is impossible.
 fn start_tracer(device: Device, number: u64) -> Option<Tracer> {
     let reason = match Tracer::start(device) {
-        Some(tracer) if self_test::passes(&tracer, number) => return Some(tracer),
-        Some(_) => "its self-test failed",
-        None => "the kernel's tracepoints are unavailable",
+        Ok(tracer) if self_test::passes(&tracer, number) => return Some(tracer),
+        Ok(_) => "its self-test failed".to_owned(),
+        Err(error) => format!("the kernel's tracepoints are unavailable ({error})"),
     };
 
     let name = device::name(number);

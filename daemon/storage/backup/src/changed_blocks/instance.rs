@@ -3,8 +3,9 @@
 use crate::syscalls::mount_tracefs;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
-use std::fs::{self, File};
+use std::fs::{self, File, TryLockError};
 use std::hash::{BuildHasher as _, RandomState};
+use std::io;
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -20,6 +21,9 @@ const SETTINGS: [(&str, &str); 3] = [
 const READ_SIZE: usize = 64 << 10;
 const READS_PER_ROUND: usize = 64;
 const MAX_ROUNDS: usize = 200;
+/// A job waits half a minute for another job's removal of instances, each of which takes some tens of milliseconds.
+const LOCK_ATTEMPTS: usize = 3000;
+const LOCK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The fields are dropped in this order: the kernel only removes an instance without open files.
 pub(super) struct Instance {
@@ -67,47 +71,77 @@ impl Counts {
 }
 
 /// Removes the instances of jobs that were killed. A running job, in whichever PID namespace, protects its instance by its open files.
-fn remove_abandoned(instances: &Path) {
-    for entry in fs::read_dir(instances).into_iter().flatten().flatten() {
+///
+/// A new instance has no open file yet, so nothing is removed while any job creates an instance.
+fn remove_abandoned(instances: &Path) -> io::Result<()> {
+    let lock = File::open(instances)?;
+    if lock.try_lock().is_err() {
+        return Ok(());
+    }
+
+    for entry in fs::read_dir(instances)?.flatten() {
         if entry.file_name().to_string_lossy().starts_with(PREFIX) {
             let _ = fs::remove_dir(entry.path());
         }
     }
+    Ok(())
 }
 
-fn create(instances: &Path) -> Option<(Folder, OwnedFd)> {
+/// Keeps other jobs from removing instances until the file is closed. All mounts of tracefs share the folder's lock.
+///
+/// A retry is no alternative: if the removal races with the opening of the pipe, the kernel may open another instance's pipe.
+fn hold_off_removal(instances: &Path) -> io::Result<File> {
+    let lock = File::open(instances)?;
+    for _ in 0..LOCK_ATTEMPTS {
+        match lock.try_lock_shared() {
+            Ok(()) => return Ok(lock),
+            Err(TryLockError::WouldBlock) => std::thread::park_timeout(LOCK_INTERVAL),
+            Err(TryLockError::Error(error)) => return Err(error),
+        }
+    }
+    Err(io::Error::other("another job keeps the instances locked"))
+}
+
+fn create(instances: &Path) -> io::Result<(Folder, OwnedFd)> {
+    let _lock = hold_off_removal(instances)?;
     let random = RandomState::new().hash_one(PREFIX);
     let folder = Folder(instances.join(format!("{PREFIX}{random:x}")));
-    fs::create_dir(&folder.0).ok()?;
+    fs::create_dir(&folder.0)?;
+
     let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
-    let pipe = rustix::fs::open(folder.0.join("trace_pipe"), flags, Mode::empty()).ok()?;
-    Some((folder, pipe))
+    let pipe = rustix::fs::open(folder.0.join("trace_pipe"), flags, Mode::empty())?;
+    Ok((folder, pipe))
 }
 
 impl Instance {
     /// Begins to record these tracepoints, each with its filter.
-    pub fn start(tracepoints: &[(&str, String)]) -> Option<Self> {
-        let mount = mount_tracefs().ok()?;
+    pub fn start(tracepoints: &[(&str, String)]) -> io::Result<Self> {
+        let mount = mount_tracefs()?;
         let instances = PathBuf::from(format!("/proc/self/fd/{}/instances", mount.as_raw_fd()));
-        remove_abandoned(&instances);
-        // Until its pipe is open, a new instance looks abandoned to other jobs.
-        let (folder, pipe) = (0..3).find_map(|_| create(&instances))?;
+        remove_abandoned(&instances)?;
+
+        let (folder, pipe) = create(&instances)?;
         let instance = Self {
-            _free_buffer: File::create(folder.0.join("free_buffer")).ok()?,
+            _free_buffer: File::create(folder.0.join("free_buffer"))?,
             pipe,
             folder,
             _mount: mount,
             lost: 0,
         };
+
         for (name, value) in SETTINGS {
-            fs::write(instance.folder.0.join(name), value).ok()?;
+            instance.set(name, value)?;
         }
         for (name, filter) in tracepoints {
-            let event = instance.folder.0.join("events").join(name);
-            fs::write(event.join("filter"), filter).ok()?;
-            fs::write(event.join("enable"), "1").ok()?;
+            instance.set(&format!("events/{name}/filter"), filter)?;
+            instance.set(&format!("events/{name}/enable"), "1")?;
         }
-        Some(instance)
+        Ok(instance)
+    }
+
+    fn set(&self, name: &str, value: &str) -> io::Result<()> {
+        fs::write(self.folder.0.join(name), value)
+            .map_err(|error| io::Error::new(error.kind(), format!("{name}: {error}")))
     }
 
     /// Passes on the line of each event from before this call. None if any event since the last call may be missing.
@@ -202,12 +236,37 @@ mod tests {
         let running = Instance::start(&[]).unwrap();
         let abandoned = running.folder.0.with_file_name(format!("{PREFIX}abandoned"));
         fs::create_dir(&abandoned).unwrap();
-        let next = Instance::start(&[]).unwrap();
+
+        // A start removes nothing while another test creates its instance.
+        for _ in (0..100).take_while(|_| abandoned.exists()) {
+            Instance::start(&[]).unwrap();
+        }
+        assert!(running.folder.0.exists() && !abandoned.exists());
+    }
+
+    #[test]
+    #[ignore = "needs root"]
+    fn an_instance_is_removed_with_its_value() {
+        let (running, next) = (Instance::start(&[]).unwrap(), Instance::start(&[]).unwrap());
         let ended = running
             .folder
             .0
             .with_file_name(next.folder.0.file_name().unwrap());
+        assert!(ended.exists());
         drop(next);
-        assert!(running.folder.0.exists() && !abandoned.exists() && !ended.exists());
+        assert!(!ended.exists());
+    }
+
+    #[test]
+    #[ignore = "needs root"]
+    fn an_instance_is_not_removed_while_another_job_creates_it() {
+        let running = Instance::start(&[]).unwrap();
+        let instances = running.folder.0.parent().unwrap();
+        let _lock = hold_off_removal(instances).unwrap();
+        let unopened = Folder(instances.join(format!("{PREFIX}unopened")));
+        fs::create_dir(&unopened.0).unwrap();
+
+        Instance::start(&[]).unwrap();
+        assert!(unopened.0.exists());
     }
 }

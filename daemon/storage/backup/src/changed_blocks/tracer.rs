@@ -8,6 +8,7 @@ use super::ranges::normalize;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::io;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
@@ -44,21 +45,21 @@ pub(super) struct Subscription {
 }
 
 impl Tracer {
-    pub fn start(device: Device) -> Option<Self> {
+    pub fn start(device: Device) -> io::Result<Self> {
         let state = Arc::new(Mutex::new(State {
             instance: Instance::start(&events::tracepoints(&device))?,
             device,
             files: BTreeMap::new(),
         }));
         let weak = Arc::downgrade(&state);
-        let thread = std::thread::Builder::new().spawn(move || {
+        std::thread::Builder::new().spawn(move || {
             // The job's other threads must not starve this thread.
             let _ = rustix::process::setpriority_process(None, 0);
             while weak.upgrade().map(|state| state.lock().drain()).is_some() {
                 std::thread::park_timeout(DRAIN_INTERVAL);
             }
-        });
-        thread.is_ok().then_some(Self(state))
+        })?;
+        Ok(Self(state))
     }
 
     pub fn subscribe(&self, file: &File) -> Option<Subscription> {
