@@ -15,7 +15,7 @@ use crate::task;
 use crate::worker_state::{Entry, WorkerState, blocking};
 use exec::Engine;
 use model::network_map::NetworkMap;
-use model::{DiskFault, Task, TaskId, TaskStatus, Timestamp};
+use model::{DiskFault, Task, TaskId, TaskState, TaskStatus, Timestamp};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -260,7 +260,15 @@ impl Worker {
     /// Stops all containers in order, because the board is shutting down; they start again at the next boot. Whatever still runs after
     /// `limit` is killed. Call after [`Self::close`].
     pub async fn switch_off(&self, limit: Duration) {
-        order::stop_all(&self.state, &self.tasks(), limit).await;
+        let tasks = self.tasks();
+        // The session may go on, and other boards are to send these tasks no new connections.
+        for task in tasks
+            .iter()
+            .filter(|task| task.status.state == TaskState::Running)
+        {
+            self.state.note_without_process(&task.id);
+        }
+        order::stop_all(&self.state, &tasks, limit).await;
     }
 
     /// Ends all tasks and removes what is left of them: this node leaves the cluster. Those that have not ended after `patience`

@@ -102,7 +102,7 @@ impl WorkerState {
         self.touch();
     }
 
-    /// Reports that a task's process was stopped while its driver pauses. A task without a process gets no connections.
+    /// Reports that a task's process is stopped by the board, and not by its driver. A task without a process gets no connections.
     pub fn note_without_process(&self, id: &TaskId) {
         if let Some(entry) = self.entries.lock().get_mut(id) {
             entry.status.container_status.get_or_insert_default().pid = 0;

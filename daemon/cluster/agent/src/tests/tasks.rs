@@ -509,6 +509,12 @@ async fn tasks_end_with_their_board_and_begin_again_with_it() {
     assert_eq!(fake.did("shutdown t"), 0);
     worker.switch_off(Duration::from_secs(30)).await;
     assert_eq!(fake.did("shutdown t"), 1);
+
+    // The leader neither replaces such a task nor sends it connections.
+    let (_, status) = worker.statuses().remove(0);
+    let pid = status.container_status.map(|container| container.pid);
+    assert_eq!((status.state, pid), (TaskState::Running, Some(0)));
+
     drop(worker);
     let worker = open(dir.path(), "2", &fake).await;
     soon(fake.does("start t", 2)).await;

@@ -114,14 +114,14 @@ impl Parts {
             () = shutdown.cancelled() => End::Shutdown,
             end = Box::pin(self.take_part(tasks.clone(), me, ahead, commands, &mut session)) => end,
         };
-        session.shutdown().await;
         match end {
-            End::Shutdown => {
+            End::Shutdown => self.shut_down(&tasks, &mut session).await,
+            End::Moved(_) => {
+                session.shutdown().await;
                 tasks.close().await;
-                self.switch_off(&tasks).await;
             }
-            End::Moved(_) => tasks.close().await,
             _ => {
+                session.shutdown().await;
                 tasks.leave(TASKS_TIMEOUT).await;
                 // The files of its volume copies stay on the card, as the volumes were not removed.
                 self.engine.replication.assign(Vec::new(), Vec::new(), true).await;

@@ -4,8 +4,9 @@
 //! shutdown.
 
 use super::Parts;
-use agent::Worker;
+use agent::{Ended, Worker};
 use std::time::Duration;
+use tokio::task::JoinSet;
 
 /// The longest time for all tasks to stop, one after another.
 const TASKS_TIMEOUT: Duration = Duration::from_secs(10 * 60);
@@ -14,24 +15,23 @@ const TASKS_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 const REST: Duration = Duration::from_secs(90);
 
 impl Parts {
-    /// Ends tasks and closes volumes if the board is being restarted or switched off; nothing if only the daemon stops.
-    pub(super) async fn switch_off(&self, tasks: &Worker) {
+    /// Ends the session when the daemon stops. If the board is being restarted or switched off, its tasks stop and its volumes close too.
+    pub(super) async fn shut_down(&self, tasks: &Worker, session: &mut JoinSet<Ended>) {
         if !appliance::slots::restart::is_under_way(self.node.installer.paths()).await {
-            return;
+            session.shutdown().await;
+            return tasks.close().await;
         }
         tracing::info!("the board is shutting down: stopping its tasks");
         appliance::slots::restart::extend_stop_timeout(TASKS_TIMEOUT + REST);
 
-        // During a slow stop, the leader would count its own board as down and replace the tasks, which have no other board to go to.
-        let is_alone = self
-            .node
-            .store()
-            .is_some_and(|store| store.view().nodes().count() == 1);
-        if is_alone {
-            self.quorum.close().await;
-        }
+        // No board can reach this daemon any more. As the leader, it would count all boards as down and replace their tasks.
+        self.quorum.close().await;
 
+        // The session outlasts the tasks, or the leader would start their replacements while they still write.
+        tasks.close().await;
         tasks.switch_off(TASKS_TIMEOUT).await;
+        session.shutdown().await;
+
         self.engine.replication.switch_off().await;
     }
 }
