@@ -40,6 +40,9 @@ pub fn boot(task: &Task, story: &mut StepReport) -> Result<()> {
     })? {
         println!("     {line}");
     }
+    story.step("it is named after its network card", &log, || {
+        has_stable_name(machine)
+    })?;
     story.step("an image is loaded from an archive", &log, || load_image(machine))?;
     story.step("docker login lasts until a push", &log, || {
         shell::logs_in_and_pushes(machine)
@@ -62,6 +65,7 @@ pub fn boot(task: &Task, story: &mut StepReport) -> Result<()> {
         machine.power_on()?;
         reachable(machine)?;
         fetched(machine, 8080)?;
+        has_stable_name(machine)?;
         machine.sh(include_str!("boot_times.sh")).ok()
     })?;
     for line in times.lines() {
@@ -71,6 +75,23 @@ pub fn boot(task: &Task, story: &mut StepReport) -> Result<()> {
     keep(task, &site)?;
     let machine = site.machine(1);
     story.step("switched off by its power key", &log, || machine.shut_down(DEED))
+}
+
+/// The machine has no serial number. Its name must not depend on whether udev or the setup comes first.
+fn has_stable_name(machine: &Machine) -> Result<()> {
+    let digits = machine
+        .sh("tr -d : </sys/class/net/eth0/address | cut -c 7-")
+        .ok()?;
+    let (name, wanted) = (
+        machine.sh("uname --nodename").ok()?,
+        format!("bramble-{}", digits.trim()),
+    );
+    ensure!(
+        name.trim() == wanted,
+        "the machine is named {}, not {wanted}",
+        name.trim()
+    );
+    Ok(())
 }
 
 /// A service without a registry; its limits as the kernel has them.
