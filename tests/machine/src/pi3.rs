@@ -22,6 +22,8 @@ const PL011: &str = "/soc/serial@7e201000";
 const WATCHDOG: &str = "/soc/watchdog@7e100000";
 /// QEMU has no radio, whose driver would take the PL011.
 const BLUETOOTH: &str = "/soc/serial@7e201000/bluetooth";
+/// QEMU has no VideoCore. When this driver's probe fails, its new threads race with its cleanup, and the kernel sometimes panics.
+const VCHIQ: &str = "/soc/mailbox@7e00b840";
 
 /// The PL011 from the kernel's first line on, so that a kernel that fails early says why.
 const EARLY_CONSOLE: &str = "earlycon=pl011,mmio32,0x3f201000";
@@ -70,7 +72,7 @@ impl HaltWatch {
 
 /// Disables the devices that don't work in QEMU.
 pub(super) fn fit_device_tree(tree: &Path) -> Result<()> {
-    for node in [WATCHDOG, BLUETOOTH] {
+    for node in [WATCHDOG, BLUETOOTH, VCHIQ] {
         let mut disable = Command::new("fdtput");
         disable
             .args(["-t", "s"])
