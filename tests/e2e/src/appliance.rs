@@ -78,6 +78,23 @@ pub const TOO_FAST: &str = "arm_freq=9000";
 /// A version whose system does not start.
 pub const BROKEN: &str = "broken";
 
+/// Gives a board a shell script in place of `systemctl`, as the lab's boards have no systemd. Returns the script's path.
+///
+/// # Errors
+/// If the script can't be written.
+pub fn fake_systemctl(board: &Board, commands: &str) -> Result<PathBuf> {
+    let path = board.hardware().join("usr/bin/systemctl");
+    write_file(&path, format!("#!/bin/sh\n{commands}\n").as_bytes(), 0o755)?;
+    Ok(path)
+}
+
+fn write_file(path: &Path, text: &[u8], mode: u32) -> Result<()> {
+    fs::create_dir_all(path.parent().context("the path has no folder above it")?)?;
+    fs::write(path, text)?;
+    fs::set_permissions(path, fs::Permissions::from_mode(mode))?;
+    Ok(())
+}
+
 /// A board of the lab with an image of ours.
 pub struct Appliance<'a> {
     board: &'a Board,
@@ -114,11 +131,7 @@ impl<'a> Appliance<'a> {
     }
 
     fn write(&self, path: &str, text: &[u8], mode: u32) -> Result<()> {
-        let path = self.root.join(path);
-        fs::create_dir_all(path.parent().context("the path has no folder above it")?)?;
-        fs::write(&path, text)?;
-        fs::set_permissions(path, fs::Permissions::from_mode(mode))?;
-        Ok(())
+        write_file(&self.root.join(path), text, mode)
     }
 
     fn read(&self, path: &str) -> Result<String> {

@@ -1,11 +1,11 @@
 //! Boards are renamed, restarted, retired, replaced and reset: by the command, and on the page alone.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
+use bramble_e2e::appliance::fake_systemctl;
 use bramble_e2e::browser::Browser;
 use bramble_e2e::{TIMEOUT, bramble, docker, notice_soon, page, running, settled, until};
 use lab::{Board, Lab, Postgres, Repository, Style, run, run_with};
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 
 /// A lab in which only the first three boards are on. The others have new cards of the same cluster.
 fn three_of(name: &str, boards: usize) -> Result<Lab> {
@@ -17,11 +17,7 @@ fn three_of(name: &str, boards: usize) -> Result<Lab> {
             card.replace(&format!("boards = {boards}"), "boards = 3"),
         )?;
 
-        // The lab's boards have no systemd. This stand-in notes what it was asked.
-        let systemctl = board.hardware().join("usr/bin/systemctl");
-        fs::create_dir_all(systemctl.parent().context("no folder")?)?;
-        fs::write(&systemctl, "#!/bin/sh\necho \"$1\" >>\"$0.asked\"\n")?;
-        fs::set_permissions(systemctl, fs::Permissions::from_mode(0o755))?;
+        fake_systemctl(board, r#"echo "$1" >>"$0.asked""#)?;
     }
 
     lab.boards()[..3].iter().try_for_each(Board::start)?;

@@ -1,11 +1,11 @@
 //! A board starts and stops an app's services in the order of their dependencies, also without a leader. A task starts after its
 //! predecessor has stopped.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
+use bramble_e2e::appliance::fake_systemctl;
 use bramble_e2e::{TIMEOUT, bramble, docker, insist, leader, manager_and_worker, settled, until, words_with};
 use lab::{Board, Lab};
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 /// Each service writes its starts and stops to one file. `slow` needs longer to stop than the default grace period of 10 seconds.
@@ -142,11 +142,7 @@ fn a_task_is_not_replaced_while_it_stops_with_its_board() -> Result<()> {
 
 /// Does what systemd does: stops the daemon, which asks whether the whole board stops, and switches the board off.
 fn shut_down(board: &Board) -> Result<()> {
-    let systemctl = board.hardware().join("usr/bin/systemctl");
-    fs::create_dir_all(systemctl.parent().context("no folder")?)?;
-    fs::write(&systemctl, "#!/bin/sh\necho stopping\n")?;
-    fs::set_permissions(&systemctl, fs::Permissions::from_mode(0o755))?;
-
+    let systemctl = fake_systemctl(board, "echo stopping")?;
     board.stop()?;
     fs::remove_file(systemctl)?;
     board.power_off()
