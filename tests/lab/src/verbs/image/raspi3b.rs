@@ -83,6 +83,9 @@ fn installs(machine: &Machine, bundle_bytes: usize, story: &mut StepReport) -> R
         let second = machine.wait_for("the restart", UPDATE, || Ok(machine.boots().get(1).copied()));
         let second =
             second.with_context(|| format!("bramble update said: {}{}", update.stdout, update.stderr))?;
+
+        let has_panicked = String::from_utf8_lossy(&fs::read(&log)?).contains("Kernel panic");
+        ensure!(!has_panicked, "the board restarted after a kernel panic");
         ensure!(
             second.tryboot,
             "the board restarted without asking the firmware for a trial boot"
