@@ -71,7 +71,7 @@ const KERNEL: &[Piece] = &[
         Vm(&["tests/vm/run disks", "tests/vm/run two-boards"]),
     ),
     piece("vm-ups", 12, &[&BUILD], Vm(&["tests/vm/run ups"])),
-    piece("vm-shares", 11, &[&BUILD], Vm(&["tests/vm/run shares"])),
+    piece("vm-shares", 13, &[&BUILD], Vm(&["tests/vm/run shares"])),
     VM_KERNEL,
     VM_DAEMON,
     piece("vm-units", 5, &[&VM_KERNEL], Vm(&["tests/vm/run units"])),
@@ -101,7 +101,7 @@ const FAILOVER: &[Piece] = &[
             "tests/vm/run failover --program overwrite --only all --without-drain --lose-both",
         ]),
     ),
-    piece("failover-app", 15, &[&BUILD], Vm(&["tests/vm/run protected-app"])),
+    piece("failover-app", 24, &[&BUILD], Vm(&["tests/vm/run protected-app"])),
     piece(
         "failover-moves",
         10,
