@@ -195,9 +195,9 @@ fn top_and_the_page_show_the_figures(lab: &Lab) -> Result<()> {
 }
 
 fn the_month_outlasts_a_restart_of_all_boards(lab: &Lab) -> Result<()> {
-    let follower = lab.board(leader(lab, lab.board(1))? % 3 + 1);
-    let has_figure = || -> Result<()> {
-        let month = json(follower, "top --period month --json")?;
+    // Not board 1, which has to report the service's memory while the follower restarts.
+    let follower = lab.board(if leader(lab, lab.board(1))? == 2 { 3 } else { 2 });
+    let has_figure = |month: Value| -> Result<()> {
         let mut all = month["Series"].as_array().into_iter().flatten();
         let series = all
             .find(|one| one["Name"] == "large" && one["Measure"] == "memory")
@@ -215,14 +215,22 @@ fn the_month_outlasts_a_restart_of_all_boards(lab: &Lab) -> Result<()> {
     // A manager takes a sample at its start, and then only every five minutes.
     follower.stop()?;
     follower.start()?;
-    lab.wait_for("a sample", TIMEOUT, || has_figure().map(Some))?;
+    // `bramble top` would also show the other managers' samples, which their power cut loses.
+    lab.wait_for("the follower's own sample", TIMEOUT, || {
+        let own = follower.api("GET", "/bramble/board/usage-history?period=month", None)?;
+        has_figure(own.ok()?.json()?).map(Some)
+    })?;
+
     // No later sample can bring the figure back.
     docker(follower, "service rm large")?;
     follower.stop()?;
     lab.power_off_all()?;
     lab.start_all()?;
     lab.ready()?;
-    lab::must_become("the month's figures", TIMEOUT, has_figure)
+
+    lab::must_become("the month's figures", TIMEOUT, || {
+        has_figure(json(follower, "top --period month --json")?)
+    })
 }
 
 /// Fills board 1 beyond the nine tenths that apps may have, but not so far that the kernel kills a program.
