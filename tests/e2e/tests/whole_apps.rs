@@ -88,7 +88,11 @@ fn an_app_is_stopped_moved_and_continued_as_a_whole() -> Result<()> {
     lab.part("continue", || continue_after_a_loss(project))?;
     lab.part("a changed file", || {
         project.write("compose.yaml", &FILE.replace("board-2", "board-1"))?;
+        let warnings = || project.app("deploy --dry-run").stderr;
+        ensure!(!warnings().contains("your change replaces"), "{}", warnings());
+
         project.write("data/settings.yaml", "second\n")?;
+        contains(&warnings(), "web: your change replaces /data/settings.yaml.")?;
         project.app("deploy").ok()?;
         let files = project.inside("shop_web", "cat /data/settings.yaml /data/settings.yaml.replaced")?;
         contains(&files, "second\nfirst\npaired")

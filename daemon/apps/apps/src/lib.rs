@@ -16,6 +16,7 @@ mod capacity;
 mod check;
 mod cluster;
 mod conflicts;
+mod copied_files;
 mod data;
 mod deployment;
 mod diff;

@@ -144,7 +144,7 @@ fn copy(
     let is_programs =
         |present: &Vec<u8>| !present.is_empty() && present != data && copied != Some(&hash(present));
     if read(&folder, &name)?.as_ref().is_some_and(is_programs) {
-        fs::rename(folder.at(&name), folder.at(&suffixed(&name, REPLACED)))?;
+        set_aside(&folder, &name)?;
     }
     write(
         &folder,
@@ -152,6 +152,25 @@ fn copy(
         data,
         (meta.uid(), meta.gid(), meta.mode() & 0o755 | 0o200),
     )
+}
+
+/// Renames the program's version of a file to `NAME.replaced`. The file that had this name gets the first free number after it.
+fn set_aside(folder: &Folder, name: &OsStr) -> Result<()> {
+    let is_taken = |path: &Path| match fs::symlink_metadata(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        found => found.map(|_| true),
+    };
+
+    let newest = folder.at(&suffixed(name, REPLACED));
+    if is_taken(&newest)? {
+        let numbered = |number: u64| folder.at(&suffixed(name, &format!("{REPLACED}.{number}")));
+        let mut number = 1;
+        while is_taken(&numbered(number))? {
+            number += 1;
+        }
+        fs::rename(&newest, numbered(number))?;
+    }
+    fs::rename(folder.at(name), newest)
 }
 
 /// Removes the copy of a config that the container no longer has, unless the program has changed it.
@@ -266,6 +285,23 @@ mod tests {
         assert_eq!(
             texts,
             [Some("2".into()), Some("changed".into()), Some("2".into()), None]
+        );
+    }
+
+    #[test]
+    #[ignore = "needs root"]
+    fn every_replaced_version_of_the_program_is_kept() {
+        let site = Site::new();
+        site.start(&[("a", "first")]);
+        for (written, config) in [("spring", "second"), ("summer", "third"), ("autumn", "fourth")] {
+            fs::write(site.at("a"), written).unwrap();
+            site.start(&[("a", config)]);
+        }
+
+        let names = ["a.replaced.1", "a.replaced.2", "a.replaced", "a"];
+        assert_eq!(
+            names.map(|name| site.text(name).unwrap_or_default()),
+            ["spring", "summer", "autumn", "fourth"]
         );
     }
 

@@ -57,6 +57,8 @@ impl Check {
             &self.source.file,
             &self.cluster,
         ));
+        self.problems
+            .extend(crate::copied_files::warnings(&self.wanted, &self.cluster));
         self.plan = plan::plan(app, &self.wanted, &self.kept, &self.cluster);
         for (path, volume) in &self.wanted.folders {
             self.folders.push(Folder {
