@@ -29,6 +29,21 @@ pub enum TaskRemedy {
     Boards,
     /// Look at the volumes.
     Storage,
+    /// Look at the shares.
+    Share,
+}
+
+impl TaskRemedy {
+    /// The condition whose part of the manual explains this step.
+    pub fn condition(self) -> ConditionKind {
+        match self {
+            Self::Storage => ConditionKind::WaitsForData,
+            Self::Share => ConditionKind::ShareUnavailable,
+            Self::Image | Self::Login | Self::Log | Self::Settings | Self::Boards => {
+                ConditionKind::TasksFailing
+            }
+        }
+    }
 }
 
 impl Diagnosis {
@@ -91,7 +106,7 @@ impl Diagnosis {
                 TaskRemedy::Boards,
             ),
             Some(Reason::WaitsForData) => (data_wait(task, error, conditions), TaskRemedy::Storage),
-            Some(Reason::WaitsForShare) => (readable(error, None).into(), TaskRemedy::Storage),
+            Some(Reason::WaitsForShare) => (readable(error, None).into(), TaskRemedy::Share),
             _ => (readable(error, None).into(), TaskRemedy::Log),
         };
         Some(Self { notice, remedy })

@@ -318,6 +318,9 @@ fn the_owner_chooses_a_copy(lab: &Lab, browser: &mut Browser, manager: &Board, w
         "service ps --no-trunc --format {{.Error}} diary",
         |errors| errors.contains("which is down"),
     )?;
+    page::go(browser, "/apps/diary")?;
+    browser.shows("[id^=row-] a[href='/manual/condition/waits-for-data.html']")?;
+
     page::go(browser, "/storage/diary")?;
     browser.click("#start-empty summary")?;
     browser.click("#start-empty [value=start-empty]")?;

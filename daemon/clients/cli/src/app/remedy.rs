@@ -19,7 +19,7 @@ impl ProgramFailure {
             TaskRemedy::Image => "Correct the image in the compose file".to_owned(),
             TaskRemedy::Login => "Logins are on the web page, under Settings, Secrets".to_owned(),
             TaskRemedy::Settings => "Correct the compose file".to_owned(),
-            TaskRemedy::Boards | TaskRemedy::Storage => "See bramble status".to_owned(),
+            TaskRemedy::Boards | TaskRemedy::Storage | TaskRemedy::Share => "See bramble status".to_owned(),
             TaskRemedy::Log => format!("See bramble app logs {app} {program}"),
         };
 

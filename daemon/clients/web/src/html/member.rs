@@ -25,7 +25,7 @@ pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Html
     let steps = match row.remedy {
         None => vec![],
         Some(TaskRemedy::Boards) => vec![(link(&["boards"]), "See the boards")],
-        Some(TaskRemedy::Storage) => vec![(link(&["apps", app.name]), "See its data")],
+        Some(TaskRemedy::Storage | TaskRemedy::Share) => vec![(link(&["apps", app.name]), "See its data")],
         Some(TaskRemedy::Image) if view.may_deploy() => vec![(edit, "Change the image")],
         Some(TaskRemedy::Login) if view.may_deploy() => vec![
             (edit, "Change the image"),
@@ -43,7 +43,7 @@ pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Html
                     p data-own {}
                 }
                 @if !steps.is_empty() { div.buttons { @for (link, label) in steps { a.button href=(link) { (label) } } } }
-                @if row.remedy.is_some() { (super::conditions::manual_link(model::ConditionKind::TasksFailing)) }
+                @if let Some(remedy) = row.remedy { (super::conditions::manual_link(remedy.condition())) }
             }
         }
     }
