@@ -9,12 +9,19 @@ use futures::stream::{self, LocalBoxStream};
 use futures::{StreamExt as _, TryFutureExt as _};
 use model::{LastKnown, Timestamp};
 use std::io::{ErrorKind, Write as _};
+use std::time::Duration;
+use tokio::time::sleep;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
   bramble app logs shop                 all services, in the order of time
   bramble app logs shop web -f -n 20    the last 20 lines of one service, and then its new lines
   bramble app logs shop --since 2h -t   the last two hours, with times";
+
+/// The most bytes of a log that are sorted at once.
+const MAX_BATCH: usize = 16 << 20;
+/// The time for which a followed log's line waits for older lines.
+const FOLLOW_DELAY: Duration = Duration::from_millis(300);
 
 /// The arguments of `bramble app logs`.
 #[derive(Args)]
@@ -70,14 +77,21 @@ impl Logs {
             let records = async move { api.log_lines(&path).await }.try_flatten_stream();
             let lines = records.map(move |record| match record {
                 Ok((_, record)) => Ok(Line::new(&prefix, &record, shows_time)),
-                Err(error) => Err(format!("{}: {error}", program.name)),
+                Err(error) => {
+                    let reason = error.to_string();
+                    Err(format!(
+                        "{}: {}",
+                        program.name,
+                        reason.trim_start_matches("warning: ")
+                    ))
+                }
             });
             logs.push(lines.boxed_local());
         }
         // A merge waits for the next line of every log, which a followed log may never have.
         print(match self.follow {
-            true => stream::select_all(logs).boxed_local(),
-            false => merge(logs),
+            true => sort(stream::select_all(logs).boxed_local(), Some(FOLLOW_DELAY)),
+            false => sort(merge(logs), None),
         })
         .await
     }
@@ -151,6 +165,33 @@ fn merge(logs: Vec<Log<'_>>) -> Log<'_> {
     merged.boxed_local()
 }
 
+/// Sorts a log by time, in batches: a service's log has its containers' lines in the order of their arrival.
+///
+/// A batch ends at [`MAX_BATCH`], and after `delay`.
+fn sort(log: Log<'_>, delay: Option<Duration>) -> Log<'_> {
+    let batches = stream::unfold(log.fuse(), move |mut log| async move {
+        let mut batch = vec![log.next().await?];
+        let end = Box::pin(sleep(delay.unwrap_or(Duration::MAX)));
+        let (mut rest, mut size) = (log.by_ref().take_until(end), 0);
+        while size < MAX_BATCH
+            && let Some(line) = rest.next().await
+        {
+            size += size_of::<Line>() + line.as_ref().map_or(0, |line| line.text.len());
+            batch.push(line);
+        }
+
+        // The later parts of a long line have no time, and stay behind its beginning.
+        let mut time = None;
+        for line in batch.iter_mut().flatten() {
+            time = line.time.or(time);
+            line.time = time;
+        }
+        batch.sort_by_key(|line| line.as_ref().map_or(Some(Timestamp::MAX), |line| line.time));
+        Some((stream::iter(batch), log))
+    });
+    batches.flatten().boxed_local()
+}
+
 /// A board that is away does not keep the other boards' lines from being printed.
 async fn print(mut log: Log<'_>) -> anyhow::Result<()> {
     let mut is_complete = true;
@@ -189,6 +230,17 @@ mod tests {
         ]);
         let text = merged.map(|line| line.unwrap().text).concat().await;
         assert_eq!(text, b"a | line 1\nc | line 2\na | line 3\n");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_lines_of_an_earlier_container_come_first() {
+        let arrived = || log("", vec![3, 4, 1, 2]);
+        let expected = b"line 1\nline 2\nline 3\nline 4\n";
+        let text = async |log: Log<'static>| log.take(4).map(|line| line.unwrap().text).concat().await;
+        assert_eq!(text(sort(arrived(), None)).await, expected);
+
+        let endless = arrived().chain(stream::pending()).boxed_local();
+        assert_eq!(text(sort(endless, Some(FOLLOW_DELAY))).await, expected);
     }
 
     #[test]
