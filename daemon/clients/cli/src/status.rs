@@ -5,9 +5,11 @@ use apps::{App, AppKind};
 use clap::Args;
 use client::ApiClient;
 use management::api;
-use model::{Condition, ConditionKind, LastKnown, Node, NodeState, Service, first_names};
+use model::route::PAGE_PORT;
+use model::{BoardReport, Condition, ConditionKind, LastKnown, Node, NodeState, Service, first_names};
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -17,7 +19,7 @@ Examples:
 The exit code is 0 if all is well, and 1 if something needs attention. Hints don't count.";
 
 /// The conditions that fit on a screen.
-const MAX_CONDITIONS: usize = 6;
+const MAX_CONDITIONS: usize = 5;
 
 /// The options of `bramble status`.
 #[derive(Args)]
@@ -44,6 +46,9 @@ struct Summary {
     /// The titles of the operations that have not ended.
     operations: Vec<String>,
     conditions: Vec<Condition>,
+    /// The URL of this board's web page, which has the manual.
+    #[serde(skip)]
+    page: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -112,8 +117,10 @@ impl Entry {
 impl Summary {
     /// Without a leader, and on an untrusted worker, only the conditions and the last known state are read.
     async fn read(engine: &ApiClient) -> anyhow::Result<Self> {
-        let (conditions, nodes, apps, services, operations) = tokio::join!(
-            engine.call(api::conditions()),
+        // First and alone, so that a board that is off costs one timeout.
+        let conditions = engine.call(api::conditions()).await?;
+        let (board, nodes, apps, services, operations) = tokio::join!(
+            engine.call(api::board()),
             engine.get::<Vec<Node>>("/nodes"),
             Box::pin(apps::list(engine)),
             engine.get::<Vec<Service>>("/services"),
@@ -144,7 +151,8 @@ impl Summary {
                 .map(|app| Entry::of_app(app, services.as_deref().unwrap_or_default()))
                 .collect(),
             operations: open.map(|one| one.title.clone()).collect(),
-            conditions: conditions?,
+            conditions,
+            page: board.ok().as_ref().map(page_of),
         };
         if summary.last_known.is_some() {
             // The diagnosis says the same, with the boards' names.
@@ -208,6 +216,9 @@ impl Summary {
             if !condition.advice.is_empty() {
                 lines.push(format!("             {}", condition.advice));
             }
+            if let Some(page) = &self.page {
+                lines.push(format!("             {page}{}", condition.kind.remedy_path()));
+            }
         }
         if self.conditions.len() > limit {
             lines.push(format!(
@@ -221,6 +232,17 @@ impl Summary {
             .map(|line| line.replace(char::is_control, " ") + "\n")
             .collect()
     }
+}
+
+fn page_of(board: &BoardReport) -> String {
+    let address = board
+        .addresses
+        .iter()
+        .find(|address| address.parse::<Ipv4Addr>().is_ok());
+    let host = address
+        .cloned()
+        .unwrap_or_else(|| format!("{}.local", board.name));
+    format!("http://{host}:{PAGE_PORT}")
 }
 
 /// `5 running, 1 stopped (wiki)`. Entries in the usual state are only counted.
@@ -279,6 +301,7 @@ mod tests {
                 .map(|number| entry(&format!("app{number}"), DEGRADED))
                 .collect(),
             conditions: vec![failure; 100],
+            page: Some("http://10.0.0.1:2378".to_owned()),
             ..Summary::default()
         };
         let text = summary.text(MAX_CONDITIONS);
@@ -286,7 +309,8 @@ mod tests {
         for part in [
             "needs attention",
             "plug the disk in",
-            "94 more",
+            "95 more",
+            "http://10.0.0.1:2378/manual/condition/backup-failed.html",
             "bramble app logs app0",
         ] {
             assert!(text.contains(part), "{text}");

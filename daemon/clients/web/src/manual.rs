@@ -8,7 +8,6 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use model::ConditionKind;
 use ring::digest::{SHA256, digest};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -31,11 +30,6 @@ const TYPES: [(&str, &str); 6] = [
     ("png", "image/png"),
     ("svg", "image/svg+xml"),
 ];
-
-/// The address of a condition's remedy.
-pub(crate) fn remedy(kind: ConditionKind) -> String {
-    format!("{HOME}condition/{}.html", kind.as_str())
-}
 
 pub(crate) fn routes<S: Clone + Send + Sync + 'static>(folder: PathBuf) -> Router<S> {
     Router::new()

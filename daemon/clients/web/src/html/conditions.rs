@@ -79,7 +79,7 @@ fn details(condition: &Condition) -> Html {
 }
 
 pub(super) fn manual_link(kind: ConditionKind) -> Html {
-    html! { p.quiet { a href=(crate::manual::remedy(kind)) target="manual" { "Help in the manual" } } }
+    html! { p.quiet { a href=(kind.remedy_path()) target="manual" { "Help in the manual" } } }
 }
 
 fn lost_entry(view: &View<'_>, lost: &Lost<'_>, has_steps: bool) -> Html {

@@ -94,11 +94,10 @@ fn failing_tasks(service: &Service, replicas: &[Replica<'_>]) -> Option<Conditio
     };
     let name = &service.spec.name;
     let condition = Condition::new(ConditionKind::TasksFailing, notice![state, ": ", error.clone()]);
-    let logs = match service.spec.stack() {
-        Some(app) => format!("bramble app logs {app} {name}"),
-        None => format!("docker service logs {name}"),
+    let advice = match service.spec.stack() {
+        Some(app) => format!("see \"bramble app show {app}\" and \"bramble app logs {app} {name}\""),
+        None => format!("see \"docker service ps --no-trunc {name}\" and \"docker service logs {name}\""),
     };
-    let advice = format!("see \"docker service ps --no-trunc {name}\" and \"{logs}\"");
     Some(condition.with_severity(severity).since(since).advise(advice))
 }
 

@@ -91,6 +91,11 @@ pub enum RemedyAction {
 }
 
 impl ConditionKind {
+    /// The path of the remedy's description on a board's web server.
+    pub fn remedy_path(self) -> String {
+        format!("/manual/condition/{}.html", self.as_str())
+    }
+
     /// The usual remedy.
     pub(super) fn remedy(self) -> Option<Remedy> {
         let action = match self {
