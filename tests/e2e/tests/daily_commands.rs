@@ -198,6 +198,16 @@ fn each_command_needs_its_role(shop: &Project<'_>) -> Result<()> {
         "needs the role deploy",
     )?;
     shop.app_with(&deploy, "restart shop api").ok()?;
+    let doctor = format!(
+        "{deploy} {} doctor --offline 2>&1 || :",
+        shop.board.daemon().display()
+    );
+    let said = script(shop.board, &doctor)?;
+    ensure!(
+        said.contains("needs the role admin") && !said.contains("PROBLEM"),
+        "{said}"
+    );
+
     shop.write("note", "over TLS")?;
     for line in ["exec shop api cat <note", "run shop api cat <note"] {
         for client in [&view, &deploy] {
@@ -231,6 +241,9 @@ fn a_failed_restart_shows_in_the_status(shop: &Project<'_>) -> Result<()> {
         tasks()?.lines().all(|id| !before.contains(id)),
         "a task was not replaced"
     );
+    let log = shop.app("logs shop db --timestamps").ok()?;
+    ensure!(log.lines().count() > 2 && log.lines().is_sorted(), "{log}");
+
     let printed = bramble(shop.board, &["status", "--json"]);
     let status: Value = serde_json::from_str(&printed.stdout)?;
     assert_eq!(status["IsHealthy"], printed.success());
@@ -242,9 +255,14 @@ fn a_failed_restart_shows_in_the_status(shop: &Project<'_>) -> Result<()> {
 
     shop.app("exec shop db touch /data/broken").ok()?;
     contains(&shop.app("restart shop db").fails()?, "bramble app logs shop db")?;
+    let remedy = format!(
+        "http://{}:2378/manual/condition/tasks-failing.html",
+        shop.board.address()
+    );
     let printed = shop.lab.wait_for("a degraded app", TIMEOUT, || {
-        Ok(Some(bramble(shop.board, &["status"]))
-            .filter(|printed| printed.stdout.contains("1 degraded (shop)")))
+        Ok(Some(bramble(shop.board, &["status"])).filter(|printed| {
+            printed.stdout.contains("1 degraded (shop)") && printed.stdout.contains(&remedy)
+        }))
     })?;
     assert_eq!(printed.code, Some(1));
     contains(&printed.stdout, "bramble app logs shop")

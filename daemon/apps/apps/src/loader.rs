@@ -166,10 +166,9 @@ impl Loader {
                 Err(error) if error.status() == 404 => {}
                 // That release tells only administrators so.
                 Err(error) if error.status() == 403 => {
-                    return Err(Error::Forbidden(format!(
-                        "This machine can't read the compose file with its own Docker Compose, and the board \
-                         refuses to: {error}. A board before release 0.5.0 refuses every role."
-                    )));
+                    let what = "reading a compose file for a computer without Docker Compose";
+                    Box::pin(board.require_release("0.5.0", what)).await?;
+                    return Err(error);
                 }
                 output => return output,
             }

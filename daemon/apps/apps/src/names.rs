@@ -28,7 +28,7 @@ pub(crate) fn refusal(name: &str) -> Option<String> {
         name.len() <= MAX_APP_NAME && name.bytes().all(is_allowed) && name.trim_matches(['-', '_']) == name;
     let example = Some(suggest_name(name)).filter(|example| !example.is_empty());
     match name {
-        "" => Some("The app needs a name.".to_owned()),
+        "" => Some("The app needs a name of the letters a to z, digits, - and _.".to_owned()),
         _ if is_valid => None,
         _ => Some(format!(
             "An app's name has up to {MAX_APP_NAME} lower-case letters, digits, - and _. Try {}.",

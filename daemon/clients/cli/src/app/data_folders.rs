@@ -152,7 +152,9 @@ pub(super) async fn deploy(
         return Ok(());
     }
     if copies && !folders.is_empty() {
-        Box::pin(apps::create_volumes(api, &check, None)).await?;
+        let created = Box::pin(apps::create_volumes(api, &check, None)).await;
+        created
+            .with_context(|| format!("{} was not deployed, as its folders were not copied", check.name))?;
         for folder in &folders {
             let copied = Box::pin(folder.copy(api)).await;
             copied.with_context(|| format!("{name} was not deployed, as {} was not copied", folder.shown))?;

@@ -96,6 +96,10 @@ pub(super) fn agree(check: &Check, how: &How) -> anyhow::Result<bool> {
     for line in lines {
         eprintln!("{}", line.replace(char::is_control, " "));
     }
+    ensure!(
+        !check.name.is_empty(),
+        "the app was not deployed: name it, as in bramble app deploy my-app"
+    );
     ensure!(check.is_ready(), "{} was not deployed", check.name);
     if how.dry_run {
         return Ok(false);

@@ -64,9 +64,17 @@ impl Board {
 /// The boards that are up.
 ///
 /// # Errors
-/// If the daemon does not answer at all.
+/// If the daemon does not answer at all, or the client's role allows no trials.
 pub async fn list(api_client: &ApiClient) -> anyhow::Result<(Vec<Board>, Vec<Finding>)> {
     let own: BoardReport = api_client.call(api::board()).await?;
+    if let Err(error) = Board::new(own.name.clone(), None)
+        .checkup(api_client, ("clock", None))
+        .await
+        && client::status(&error) == Some(403)
+    {
+        return Err(error);
+    }
+
     let mut nodes: Vec<Node> = match api_client.get("/nodes").await {
         Ok(nodes) => nodes,
         Err(error) => {

@@ -156,6 +156,7 @@ async fn send_all(remote: &Remote<'_>, items: &[Item], options: CopyOptions) -> 
                     eprintln!("{}", with_advice(error));
                     refused += 1;
                 }
+                Err(error) if client::status(&error) == Some(403) => return Err(error),
                 Err(error) => {
                     return Err(error.context(format!(
                         "uploading {} (repeat the command to go on)",
