@@ -93,6 +93,9 @@ fn the_command_alone_deploys_uploads_and_follows_a_log() -> Result<()> {
         deploys_and_follows_a_log(lab, board, laptop)
     })?;
     lab.part("Docker's contexts", || uses_the_current_context(laptop))?;
+    lab.part("addresses and certificates", || {
+        explains_wrong_addresses_and_certificates(board, laptop)
+    })?;
     lab.part("ssh", || copies_files_by_ssh(lab, board, laptop))?;
     lab.part("a silent board", || {
         gives_up_on_a_silent_board(lab, board, laptop)
@@ -135,6 +138,35 @@ fn deploys_and_follows_a_log(lab: &Lab, board: &Board, laptop: &Laptop<'_>) -> R
         .ok()?;
     ensure!(!password.trim().is_empty());
     contains(&bramble(board, &["password"]).fails()?, "was changed")
+}
+
+fn explains_wrong_addresses_and_certificates(board: &Board, laptop: &Laptop<'_>) -> Result<()> {
+    const FOLDERS: &str = "tar -xf home.dockercontext tls && \
+        openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=other -keyout key.pem -out cert.pem && \
+        for name in authority client key; do cp -r tls/docker $name; done && \
+        cp cert.pem authority/ca.pem && cp cert.pem key.pem client && cp key.pem key";
+    script(
+        laptop.computer,
+        &format!("cd {} && {FOLDERS}", laptop.home.display()),
+    )?;
+
+    let address = board.address();
+    for api in [format!("{address}"), format!("tcp://{address}/")] {
+        contains(
+            &laptop.types(&format!("bramble --api {api} app ls")).ok()?,
+            "shop",
+        )?;
+    }
+    for (folder, port, advice) in [
+        ("authority", 2376, "The context is of another cluster"),
+        ("client", 2376, "does not accept this certificate"),
+        ("key", 2376, "key.pem and cert.pem from one context"),
+        ("tls/docker", 2378, "check the address and its port"),
+    ] {
+        let line = format!("DOCKER_CERT_PATH={folder} DOCKER_HOST=tcp://{address}:{port} bramble app ls");
+        contains(&laptop.types(&line).fails()?, advice)?;
+    }
+    Ok(())
 }
 
 /// A board whose packets are lost resets no connection.

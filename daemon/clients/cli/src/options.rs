@@ -4,7 +4,8 @@ use anyhow::ensure;
 use clap::{Args, Subcommand};
 use client::{ApiClient, Choice, Prompts};
 use serde::Serialize;
-use std::path::PathBuf;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
 
 /// The options that name the cluster.
 #[derive(Args, Default)]
@@ -48,11 +49,13 @@ impl Socket {
         ))
     }
 
-    /// The value of `--api` if that is a socket. A bare name is a socket in the working folder.
+    /// The value of `--api` if that is a socket. A bare name is a socket in the working folder, unless it looks like a board's address.
     fn socket(&self) -> Option<&str> {
         let api = self.api.as_deref()?;
-        api.strip_prefix("unix://")
-            .or((!api.contains("://")).then_some(api))
+        let host = api.split(':').next().unwrap_or(api);
+        let is_address = host.parse::<Ipv4Addr>().is_ok() || host.ends_with(".local") && !api.contains('/');
+        let is_remote = api.contains("://") || is_address && !Path::new(api).exists();
+        api.strip_prefix("unix://").or((!is_remote).then_some(api))
     }
 }
 

@@ -1,6 +1,8 @@
 //! The connections to one host. Those to another computer are reused, as each costs a TLS handshake, or a process on both sides.
 
+use crate::host::certificate_advice;
 use crate::{Host, in_time, unavailable};
+use anyhow::anyhow;
 use axum::body::Body;
 use http::{Request, Response};
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -91,11 +93,17 @@ impl Connections {
     }
 
     fn lost(&self, error: hyper::Error) -> Error {
-        match self.is_local() {
-            true => unavailable(error),
-            false => unavailable(
-                anyhow::Error::new(error).context(format!("the connection to {} failed", self.host)),
-            ),
+        if self.is_local() {
+            return unavailable(error);
         }
+
+        // With TLS 1.3, a server refuses a client's certificate after the handshake.
+        let error = anyhow::Error::new(error);
+        let cause = error.chain().find_map(|cause| cause.downcast_ref());
+        let advice = cause.map_or("", certificate_advice);
+        unavailable(anyhow!(
+            "the connection to {} failed: {error:#}{advice}",
+            self.host
+        ))
     }
 }

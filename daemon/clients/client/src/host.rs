@@ -116,7 +116,8 @@ impl Host {
         let config = rustls::ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)
-            .with_client_auth_cert(chain.context("invalid client certificate")?, key)?;
+            .with_client_auth_cert(chain.context("invalid client certificate")?, key)
+            .context("the client's key and certificate can't be used together: take key.pem and cert.pem from one context")?;
         Ok(Self::Tls {
             address,
             name,
@@ -186,9 +187,27 @@ fn tls_error(address: &str, error: &std::io::Error) -> anyhow::Error {
         ErrorKind::TimedOut | ErrorKind::HostUnreachable => {
             ". Check that board's power and network, or name another manager with --api tcp://BOARD"
         }
-        _ => "",
+        _ => certificate_advice(error),
     };
     anyhow!("connecting to {address}: {error}{advice}")
+}
+
+/// A sentence to append to an error if one side has refused the other's certificate.
+pub(crate) fn certificate_advice(error: &std::io::Error) -> &'static str {
+    use rustls::AlertDescription::{
+        BadCertificate, CertificateExpired, CertificateUnknown, DecryptError, UnknownCA,
+    };
+    use rustls::CertificateError::{BadSignature, UnknownIssuer};
+
+    match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        Some(rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature)) => {
+            ". The context is of another cluster, or the cards were written again: download a new certificate from the web page"
+        }
+        Some(rustls::Error::AlertReceived(
+            BadCertificate | CertificateExpired | CertificateUnknown | DecryptError | UnknownCA,
+        )) => ". The cluster does not accept this certificate: download a new certificate from the web page",
+        _ => "",
+    }
 }
 
 /// True on a machine with Bramble's image or package.
@@ -198,7 +217,7 @@ pub(crate) fn is_board() -> bool {
 
 /// The address to connect to, `host:port`, and the name that the server's certificate must have.
 fn parts(host: &str) -> anyhow::Result<(String, ServerName<'static>)> {
-    let bare = host.strip_prefix("tcp://").unwrap_or(host);
+    let bare = host.strip_prefix("tcp://").unwrap_or(host).trim_end_matches('/');
     let address = match bare.rsplit_once(':') {
         // Colons inside brackets belong to an IPv6 address.
         Some((name, port)) if port.parse::<u16>().is_ok() && !name.is_empty() => bare.to_owned(),
@@ -266,6 +285,7 @@ mod tests {
         for (host, address) in [
             ("tcp://10.0.0.1", "10.0.0.1:2376"),
             ("tcp://kitchen:99", "kitchen:99"),
+            ("tcp://kitchen/", "kitchen:2376"),
             ("[fd00::1]:99", "[fd00::1]:99"),
             ("[fd00::1]", "[fd00::1]:2376"),
         ] {

@@ -276,6 +276,12 @@ async fn check_server(connections: &Connections) -> Result<Option<String>, Error
             .await?
             .into_parts();
         read(body).await?;
+        if head.status == StatusCode::NOT_FOUND {
+            return Err(Error::Invalid(format!(
+                "{} does not serve the Engine API: check the address and its port, which is usually 2376",
+                connections.host
+            )));
+        }
         Ok::<_, Error>(release::server(&head.headers).map(str::to_owned))
     };
     let server = in_time(&connections.host, ping).await??;
