@@ -19,7 +19,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: image/manual --output target/manual --sources "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_SHA"
+      - run: image/manual --output target/manual
       - uses: actions/upload-artifact@v6
         with:
           name: manual
