@@ -26,9 +26,18 @@ fn the_manual_is_searched_without_a_sign_in_and_conditions_lead_to_their_remedie
         browser.click("#entrance a[href='/manual/']")?;
         browser.sees("The Bramble manual")?;
         browser.click("#mdbook-search-toggle")?;
-        browser.fill("#mdbook-searchbar", "forgotten password")?;
-        browser.enter()?;
-        browser.shows("#mdbook-searchresults a[href*='#forgotten-page-password']")?;
+        for (words, anchor) in [
+            ("SD card died", "a-card-has-died"),
+            ("overheating", "a-board-is-hot"),
+            ("static IP", "the-boards-settings"),
+            ("forgotten password", "forgotten-page-password"),
+        ] {
+            browser.fill("#mdbook-searchbar", words)?;
+            browser.enter()?;
+            browser.shows(&format!(
+                "#mdbook-searchresults li:nth-child(-n+3) a[href*='#{anchor}']"
+            ))?;
+        }
         browser.picture("manual-search")?;
 
         browser.go(&format!("http://{}:2378/manual/guide/page.html", board.address()))?;
