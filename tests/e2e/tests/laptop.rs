@@ -143,8 +143,8 @@ fn deploys_and_follows_a_log(lab: &Lab, board: &Board, laptop: &Laptop<'_>) -> R
 fn explains_wrong_addresses_and_certificates(board: &Board, laptop: &Laptop<'_>) -> Result<()> {
     const FOLDERS: &str = "tar -xf home.dockercontext tls && \
         openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=other -keyout key.pem -out cert.pem && \
-        for name in authority client key; do cp -r tls/docker $name; done && \
-        cp cert.pem authority/ca.pem && cp cert.pem key.pem client && cp key.pem key";
+        for name in authority client mixed; do cp -r tls/docker $name; done && \
+        cp cert.pem authority/ca.pem && cp cert.pem key.pem client && cp key.pem mixed";
     script(
         laptop.computer,
         &format!("cd {} && {FOLDERS}", laptop.home.display()),
@@ -160,7 +160,7 @@ fn explains_wrong_addresses_and_certificates(board: &Board, laptop: &Laptop<'_>)
     for (folder, port, advice) in [
         ("authority", 2376, "The context is of another cluster"),
         ("client", 2376, "does not accept this certificate"),
-        ("key", 2376, "key.pem and cert.pem from one context"),
+        ("mixed", 2376, "key.pem and cert.pem from one context"),
         ("tls/docker", 2378, "check the address and its port"),
     ] {
         let line = format!("DOCKER_CERT_PATH={folder} DOCKER_HOST=tcp://{address}:{port} bramble app ls");

@@ -33,7 +33,10 @@ fn the_manual_is_searched_without_a_sign_in_and_conditions_lead_to_their_remedie
             ("forgotten password", "forgotten-page-password"),
         ] {
             browser.fill("#mdbook-searchbar", words)?;
-            browser.enter()?;
+            // The book searches when a key is released, and Enter would open the last search's first result.
+            browser.value(
+                "document.querySelector('#mdbook-searchbar').dispatchEvent(new KeyboardEvent('keyup'))",
+            )?;
             browser.shows(&format!(
                 "#mdbook-searchresults li:nth-child(-n+3) a[href*='#{anchor}']"
             ))?;
