@@ -14,8 +14,9 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 /// The name of a page, with an optional anchor.
 const PAGE_NAME: &str = r"[A-Za-z0-9_./-]*[A-Za-z0-9]\.md\b(#[a-z0-9_-]+)?";
 
-/// This script names the pages in its own copy of the manual, which `book.rs` checks.
-const WORKS_ON_A_COPY: &str = ":!image/manual";
+/// The book's script and settings name the pages in their own copy of the manual, which `book.rs` checks.
+const BOOK_SCRIPT: &str = ":!image/manual";
+const BOOK_SETTINGS: &str = ":!image/book/book.toml";
 
 #[test]
 fn what_the_documentation_names_exists() -> Result<()> {
@@ -54,7 +55,8 @@ fn pages_that_the_code_names_exist() -> Result<()> {
         PAGE_NAME,
         "--",
         ":!*.md",
-        WORKS_ON_A_COPY,
+        BOOK_SCRIPT,
+        BOOK_SETTINGS,
     ])?;
     let exists = |(file, link): (&str, &str)| {
         let file = root.join(file);
