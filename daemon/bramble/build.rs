@@ -1,4 +1,4 @@
-//! Finds the commit for `bramble --version`, and links the boards' release builds without the unwind tables of Rust code.
+//! Finds the commit for `bramble --version`, and chooses the linker script for the boards' builds.
 //!
 //! No other crate knows the commit, so a new commit rebuilds only this one.
 
@@ -22,10 +22,14 @@ fn main() {
         commit.as_deref().unwrap_or("unknown")
     );
 
-    println!("cargo::rerun-if-changed=no-unwind-tables.ld");
     let is = |name: &str, value: &str| env::var(name).is_ok_and(|set| set == value);
-    if is("PROFILE", "release") && is("TARGET", "aarch64-unknown-linux-gnu") {
-        println!("cargo::rustc-link-arg-bins=-T{folder}/no-unwind-tables.ld");
+    let script = match is("PROFILE", "release") {
+        true => "no-unwind-tables.ld",
+        false => "plt-in-the-middle.ld",
+    };
+    println!("cargo::rerun-if-changed={script}");
+    if is("TARGET", "aarch64-unknown-linux-gnu") {
+        println!("cargo::rustc-link-arg-bins=-T{folder}/{script}");
     }
 }
 
