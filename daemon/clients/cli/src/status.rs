@@ -117,8 +117,6 @@ impl Entry {
 impl Summary {
     /// Without a leader, and on an untrusted worker, only the conditions and the last known state are read.
     async fn read(engine: &ApiClient) -> anyhow::Result<Self> {
-        // First and alone, so that a board that is off costs one timeout.
-        engine.ask(http::Method::GET, "/_ping", None).await?;
         let (board, conditions, nodes, apps, services, operations) = tokio::join!(
             engine.call(api::board()),
             engine.call(api::conditions()),
@@ -127,6 +125,8 @@ impl Summary {
             engine.get::<Vec<Service>>("/services"),
             engine.call(api::operations()),
         );
+        let conditions = conditions?;
+
         let error = nodes
             .as_ref()
             .err()
@@ -152,7 +152,7 @@ impl Summary {
                 .map(|app| Entry::of_app(app, services.as_deref().unwrap_or_default()))
                 .collect(),
             operations: open.map(|one| one.title.clone()).collect(),
-            conditions: conditions?,
+            conditions,
             page: board.ok().as_ref().map(page_of),
         };
         if summary.last_known.is_some() {

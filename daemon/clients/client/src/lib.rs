@@ -10,6 +10,7 @@ mod contexts;
 mod host;
 pub mod operations;
 mod release;
+mod server_check;
 mod ssh;
 mod streams;
 
@@ -31,10 +32,10 @@ use model::errdefs::{Error, REASON_HEADER, Reason};
 use model::{AccessRole, InProcess, ListReader};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use server_check::ServerCheck;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::OnceCell;
 use tower::ServiceExt as _;
 
 /// Timeout for a connection, and for a response on it that is no stream.
@@ -48,8 +49,7 @@ pub struct ApiClient(Transport);
 
 #[derive(Clone)]
 enum Transport {
-    /// With a cell, the server is checked before the first request. The cell then has the server's name and release.
-    Connections(Connections, Option<Arc<OnceCell<Option<String>>>>),
+    Connections(Connections, Option<Arc<ServerCheck>>),
     Router(Router, InProcess),
 }
 
@@ -150,7 +150,7 @@ impl ApiClient {
     /// The server's name and release, once it has been checked.
     fn server(&self) -> Option<&str> {
         match &self.0 {
-            Transport::Connections(_, Some(server)) => server.get()?.as_deref(),
+            Transport::Connections(_, Some(check)) => check.server(),
             _ => None,
         }
     }
@@ -223,9 +223,9 @@ impl ApiClient {
     async fn respond(&self, mut request: Request<Body>) -> Result<Response<Body>, Error> {
         let asked = format!("{} {}", request.method(), request.uri().path());
         let answer = match &self.0 {
-            Transport::Connections(connections, server) => {
-                if let Some(server) = server {
-                    Box::pin(server.get_or_try_init(|| check_server(connections))).await?;
+            Transport::Connections(connections, check) => {
+                if let Some(check) = check {
+                    Box::pin(check.require(connections)).await?;
                 }
                 Box::pin(connections.exchange(request)).await?
             }
@@ -266,29 +266,6 @@ fn request(method: &str, uri: &str, body: Option<Value>) -> Result<Request<Body>
         .header(header::CONTENT_TYPE, "application/json")
         .body(body.into());
     request.map_err(|error| Error::Invalid(format!("invalid request {method} {uri}: {error}")))
-}
-
-/// Returns the server's name and release, unless a command must not use that server.
-async fn check_server(connections: &Connections) -> Result<Option<String>, Error> {
-    let ping = async {
-        let (head, body) = connections
-            .exchange(request("GET", "/_ping", None)?)
-            .await?
-            .into_parts();
-        read(body).await?;
-        if head.status == StatusCode::NOT_FOUND {
-            return Err(Error::Invalid(format!(
-                "{} does not serve the Engine API: check the address and its port, which is usually 2376",
-                connections.host
-            )));
-        }
-        Ok::<_, Error>(release::server(&head.headers).map(str::to_owned))
-    };
-    let server = in_time(&connections.host, ping).await??;
-    match server.as_deref().and_then(release::refusal) {
-        Some(reason) => Err(Error::Invalid(format!("{} {reason}", connections.host))),
-        None => Ok(server),
-    }
 }
 
 async fn in_time<T>(host: &Host, work: impl Future<Output = T>) -> Result<T, Error> {
