@@ -38,7 +38,7 @@ filename=root.img
 /// A bundle of the last image that was built, the same but for its version. Makes the daemon whose `bramble update` sends it, too.
 pub fn next() -> Result<PathBuf> {
     if given().is_none() {
-        show(build_daemon().arg("--quiet"))?;
+        show(&mut build_daemon())?;
     }
     bundle(NEXT, &[], Aside::Alone)
 }
