@@ -14,6 +14,7 @@ pub(crate) struct ServerCheck {
     server: OnceLock<Option<String>>,
     /// Locked during a check.
     last_error: Mutex<Option<Error>>,
+    /// Tells a request whether a check failed while the request waited for the lock.
     failures: AtomicUsize,
 }
 
