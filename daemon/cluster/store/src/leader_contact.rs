@@ -23,6 +23,8 @@ pub(crate) struct Heard {
 #[derive(Clone)]
 pub(crate) struct LeaderContact {
     heard: Arc<Mutex<Heard>>,
+    /// The time at which this manager last ceased to know a leader, itself included.
+    lost_at: Arc<Mutex<Option<Instant>>>,
     doubts: Arc<Notify>,
 }
 
@@ -36,6 +38,7 @@ impl LeaderContact {
         };
         Self {
             heard: Arc::new(Mutex::new(heard)),
+            lost_at: Arc::default(),
             doubts: Arc::default(),
         }
     }
@@ -51,6 +54,18 @@ impl LeaderContact {
     /// The port of the leader with this vote is closed.
     pub fn note_closed(&self, vote: Vote) {
         self.heard.lock().closed = Some(vote);
+    }
+
+    /// This manager has stopped leading, or has given up on its leader.
+    pub fn note_loss(&self) {
+        *self.lost_at.lock() = Some(Instant::now());
+    }
+
+    /// The time since which this manager has been without a leader. The last message alone can't tell: a leader hears no other leader, and
+    /// followers wait for a slow leader before they elect the next.
+    pub fn leaderless_since(&self) -> Instant {
+        let heard = self.heard().leader;
+        self.lost_at.lock().map_or(heard, |lost| lost.max(heard))
     }
 
     /// The leader's daemon may have ended.
@@ -70,5 +85,11 @@ impl LeaderContact {
 
     pub fn heard(&self) -> Heard {
         *self.heard.lock()
+    }
+
+    /// Moves the last message of a leader into the past.
+    #[cfg(test)]
+    pub fn age(&self, by: std::time::Duration) {
+        self.heard.lock().leader -= by;
     }
 }

@@ -118,7 +118,13 @@ impl Store {
             timing.heartbeat,
         ));
         let (sender, status) = watch::channel(RaftStatus::default());
-        runtime::spawn(status::follow(raft.clone(), last_contacts, replaced, sender));
+        runtime::spawn(status::follow(
+            raft.clone(),
+            last_contacts,
+            leader_contact.clone(),
+            replaced,
+            sender,
+        ));
         tokio::spawn(snapshot::take_when_due(
             raft.clone(),
             metrics.clone(),

@@ -1,5 +1,6 @@
 //! The leader and the quorum's members, as this manager knows them.
 
+use crate::leader_contact::LeaderContact;
 use crate::link::LastContacts;
 use crate::standby::STANDBY_IDS;
 use crate::types::{Metrics, Raft, is_majority};
@@ -59,6 +60,7 @@ pub struct MemberInfo {
 pub(crate) async fn follow(
     raft: Raft,
     last_contacts: LastContacts,
+    leader_contact: LeaderContact,
     replaced: Arc<AtomicBool>,
     status: watch::Sender<RaftStatus>,
 ) {
@@ -71,6 +73,9 @@ pub(crate) async fn follow(
                 metrics.current_leader = None;
             }
             let now = read(&metrics, &last_contacts, &known.members, &mut caught_up_at);
+            if known.leader.is_some() && now.leader.is_none() {
+                leader_contact.note_loss();
+            }
             let news = *known != now;
             *known = now;
             news

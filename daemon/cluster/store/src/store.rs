@@ -135,12 +135,12 @@ impl Store {
         self.leader_contact.doubt();
     }
 
-    /// The leader. If there is none, but this manager was opened or heard a leader a moment ago, others may be electing the next one: then
-    /// this waits, until nobody has been heard for as long as a commit or a read waits for a majority.
+    /// The leader. If there is none, but this manager was opened, led or followed a moment ago, others may be electing the next one: then
+    /// this waits, until there has been no leader for as long as a commit or a read waits for a majority.
     pub async fn wait_for_leader(&self) -> Option<NodeId> {
         let mut status = self.status.clone();
         let elected = status.wait_for(|status| status.leader.is_some());
-        let until = self.leader_contact.heard().leader + self.timing.commit_timeout;
+        let until = self.leader_contact.leaderless_since() + self.timing.commit_timeout;
         let elected = tokio::time::timeout_at(until, elected).await;
         // A store that closes is led by nobody.
         elected.ok()?.ok()?.leader.clone()

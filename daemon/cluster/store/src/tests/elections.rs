@@ -8,7 +8,7 @@ use crate::elections::{is_led, vote};
 use crate::metrics;
 use crate::types::{LogId, Vote};
 use crate::{CommitError, Timing, Transport};
-use openraft::raft::VoteRequest;
+use openraft::raft::{AppendEntriesRequest, VoteRequest};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
@@ -115,6 +115,44 @@ async fn asking_for_the_leader_waits_for_the_end_of_an_election() {
         Ok(None),
         "nobody can lead"
     );
+}
+
+/// A leader hears no other leader, for as long as it leads.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deposed_leader_waits_for_its_successor() {
+    let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
+    let [first, second, third] = cluster.three_with(dir.path(), one_leader()).await;
+    first.commit(create_service("last")).await.unwrap();
+    for store in [&second, &third] {
+        wait_for_service(store, "last").await;
+    }
+    first.leader_contact.age(2 * TIMEOUT);
+
+    // The old leader learns of the election, and then hears nothing.
+    cluster.cut.lock().unwrap().insert(1);
+    let known = metrics::latest(&first.raft);
+    let longer_log = known.last_applied.map(|id| LogId {
+        index: id.index + 100,
+        ..id
+    });
+    let request = VoteRequest {
+        leadership_transfer_from: Some(known.vote),
+        ..VoteRequest::new(Vote::new(known.current_term + 1, 2), longer_log)
+    };
+    assert!(first.raft.vote(request).await.unwrap().vote_granted);
+    let mut status = first.status();
+    let deposed = status.wait_for(|status| status.leader.is_none());
+    timeout(TIMEOUT, deposed).await.in_time().expect("open");
+
+    let heartbeat = AppendEntriesRequest {
+        vote: Vote::new_committed(known.current_term + 1, 2),
+        prev_log_id: None,
+        entries: Vec::new(),
+        leader_commit: None,
+    };
+    let (asked, heard) = futures::join!(first.wait_for_leader(), first.raft.append_entries(heartbeat));
+    heard.unwrap();
+    assert_eq!(asked, Some("n2".into()));
 }
 
 /// It would write to its card each time.
