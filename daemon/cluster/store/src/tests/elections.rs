@@ -151,7 +151,7 @@ async fn a_deposed_leader_waits_for_its_successor() {
         leader_commit: None,
     };
     let (asked, heard) = futures::join!(first.wait_for_leader(), first.raft.append_entries(heartbeat));
-    heard.unwrap();
+    heard.unwrap().unwrap();
     assert_eq!(asked, Some("n2".into()));
 }
 
