@@ -14,7 +14,11 @@ data_grows_before_udev() { unshare --mount sh -c 'mount -t tmpfs none /dev/disk 
 data_is_whole() { ! [ -e /run/bramble/data-trouble ] && findmnt -n -o FSTYPE,OPTIONS /data | grep '^ext4'; }
 journal_in_memory() { [ -d /run/log/journal ] && ! [ -d /var/log/journal ] && journalctl --disk-usage; }
 swap_in_zram() { swapon --noheadings --show=NAME,SIZE && swapon --noheadings --show=NAME | grep -q zram; }
-no_failed_units() { failed=$(systemctl --failed --no-legend --plain) && echo "$failed" && [ -z "$failed" ]; }
+no_failed_units() {
+    failed=$(systemctl --failed --no-legend --plain) || return 1
+    for unit in $(echo "$failed" | cut -d ' ' -f 1); do echo "$unit:" && journalctl --unit "$unit" --lines 5 --output cat; done
+    [ -z "$failed" ]
+}
 own_machine_id() { grep -xE '[0-9a-f]{32}' /etc/machine-id && busybox cmp /etc/machine-id /data/machine-id; }
 cgroup_v2() { for one in cpu memory pids; do grep -qw $one /sys/fs/cgroup/cgroup.controllers || return 1; done; cat /sys/fs/cgroup/cgroup.controllers; }
 link_of() { ip link add lab-link type "$@" && ip -d link show lab-link | sed -n 3p && ip link del lab-link; }
@@ -24,7 +28,9 @@ connections() { cat /proc/sys/net/netfilter/nf_conntrack_max && [ "$(cat /proc/s
 nobody_logs_in() { ! systemctl list-units --no-legend 'getty@*' 'serial-getty@*' | grep .; }
 backup_disk_is_mounted() {
     truncate -s 16M /tmp/disk && mke2fs -q -t ext4 -L BACKUP /tmp/disk && loop=$(losetup --find --show /tmp/disk) || return 1
-    timeout 20 sh -c 'until findmnt -n -o SOURCE,FSTYPE /mnt/usb; do sleep 0.2; done' && umount /mnt/usb
+    # The unit fails if its mount is gone before systemd has seen the mount command end.
+    timeout 20 sh -c 'until systemctl --quiet is-active mnt-usb.mount; do sleep 0.2; done' &&
+        findmnt -n -o SOURCE,FSTYPE /mnt/usb && systemctl stop mnt-usb.mount
     mounted=$?
     losetup --detach "$loop" && rm /tmp/disk && return $mounted
 }
