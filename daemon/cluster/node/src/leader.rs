@@ -2,11 +2,8 @@
 
 use crate::node::Node;
 use agent::SessionState;
-use std::time::Duration;
+use store::FAILOVER_TIMEOUT;
 use tokio::time::{Instant, timeout_at};
-
-/// After the end of its session, a worker expects a new leader for this long: one or two elections, and the session's backoff.
-const FAILOVER_TIMEOUT: Duration = Duration::from_secs(8);
 
 impl Node {
     /// The id of the node that leads, as far as this node knows.
@@ -50,6 +47,7 @@ async fn wait_for_session(mut session: tokio::sync::watch::Receiver<SessionState
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
     use tokio::sync::watch;
 
     fn session(leader: &str, connected: bool) -> SessionState {

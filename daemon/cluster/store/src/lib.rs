@@ -48,7 +48,7 @@ pub use copy::write_copy;
 pub use disk::{JOURNAL, NewestFormat, SNAPSHOT_FILES, exists};
 pub use error::{CommitError, HandleError, MembershipError, OpenError, TransportError, Unavailable};
 pub use force_new_cluster::force_new_cluster;
-pub use options::{Options, Timing};
+pub use options::{FAILOVER_TIMEOUT, Options, Timing};
 pub use runtime::set_runtime;
 pub use seal::Seal;
 pub use standby::STANDBY_IDS;

@@ -1,6 +1,7 @@
 //! Settings of a store.
 
 use crate::disk::NewestFormat;
+use crate::elections::LONGEST_ELECTION;
 use crate::seal::Seal;
 use crate::transport::Transport;
 use crate::types::Member;
@@ -10,6 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const CENTURY_MILLIS: u64 = 100 * 365 * 24 * 3600 * 1000;
+
+/// After the loss of a leader, managers and workers expect the next leader for this long: the slowest election, and a session's backoff.
+pub const FAILOVER_TIMEOUT: Duration = LONGEST_ELECTION.saturating_add(Duration::from_secs(2));
 
 /// Raft's clock and patience.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,6 +25,8 @@ pub struct Timing {
     pub election: (Duration, Duration),
     /// The time that a commit or a read waits for a majority.
     pub commit_timeout: Duration,
+    /// Until there has been no leader for this long, a request waits for the election.
+    pub failover_timeout: Duration,
     /// Entries between two snapshots, unless the cluster's settings say otherwise.
     pub snapshot_every: u64,
     /// Entries that stay in the log after a snapshot, for followers that lag.
@@ -37,6 +43,7 @@ impl Default for Timing {
             heartbeat: Duration::from_millis(250),
             election: (Duration::from_millis(500), Duration::from_millis(800)),
             commit_timeout: Duration::from_secs(4),
+            failover_timeout: FAILOVER_TIMEOUT,
             snapshot_every: 10_000,
             keep_entries: 500,
             log_bytes: 16 << 20,

@@ -136,11 +136,11 @@ impl Store {
     }
 
     /// The leader. If there is none, but this manager was opened, led or followed a moment ago, others may be electing the next one: then
-    /// this waits, until there has been no leader for as long as a commit or a read waits for a majority.
+    /// this waits, until there has been no leader for the time of a failover.
     pub async fn wait_for_leader(&self) -> Option<NodeId> {
         let mut status = self.status.clone();
         let elected = status.wait_for(|status| status.leader.is_some());
-        let until = self.leader_contact.leaderless_since() + self.timing.commit_timeout;
+        let until = self.leader_contact.leaderless_since() + self.timing.failover_timeout;
         let elected = tokio::time::timeout_at(until, elected).await;
         // A store that closes is led by nobody.
         elected.ok()?.ok()?.leader.clone()

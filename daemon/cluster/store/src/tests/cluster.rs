@@ -149,6 +149,7 @@ impl TestCluster {
         let mut options = Options::new(dir.join(id.to_string()), seal, peer(id), transport);
         options.timing = Timing {
             commit_timeout: TIMEOUT,
+            failover_timeout: TIMEOUT,
             ..timing
         };
         options
@@ -200,9 +201,10 @@ impl TestCluster {
     }
 }
 
-/// The same store, for commits and reads that no majority answers: they soon give up.
+/// The same store, for requests that no majority answers: they soon give up.
 pub fn impatient(mut store: Store) -> Store {
     store.timing.commit_timeout = Duration::from_secs(2);
+    store.timing.failover_timeout = Duration::from_secs(2);
     store
 }
 

@@ -8,6 +8,7 @@ use crate::elections::{is_led, vote};
 use crate::metrics;
 use crate::types::{LogId, Vote};
 use crate::{CommitError, Timing, Transport};
+use model::NodeId;
 use openraft::raft::{AppendEntriesRequest, VoteRequest};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -120,17 +121,29 @@ async fn asking_for_the_leader_waits_for_the_end_of_an_election() {
 /// A leader hears no other leader, for as long as it leads.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deposed_leader_waits_for_its_successor() {
+    assert_eq!(leader_after_an_election_at(1).await, Some("n2".into()));
+}
+
+/// A follower waits for a slow leader before an election begins.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_waits_from_the_start_of_the_election() {
+    assert_eq!(leader_after_an_election_at(3).await, Some("n2".into()));
+}
+
+/// Asks a manager that has long heard no leader for the leader, while the second manager is being elected.
+async fn leader_after_an_election_at(id: u64) -> Option<NodeId> {
     let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
-    let [first, second, third] = cluster.three_with(dir.path(), one_leader()).await;
-    first.commit(create_service("last")).await.unwrap();
-    for store in [&second, &third] {
+    let stores = cluster.three_with(dir.path(), one_leader()).await;
+    stores[0].commit(create_service("last")).await.unwrap();
+    for store in &stores {
         wait_for_service(store, "last").await;
     }
-    first.leader_contact.age(2 * TIMEOUT);
+    let manager = stores.iter().find(|store| store.me().id == id).unwrap();
 
-    // The old leader learns of the election, and then hears nothing.
-    cluster.cut.lock().unwrap().insert(1);
-    let known = metrics::latest(&first.raft);
+    // The manager learns of the election, and then hears nothing.
+    cluster.cut.lock().unwrap().insert(id);
+    manager.leader_contact.age(2 * TIMEOUT);
+    let known = metrics::latest(&manager.raft);
     let longer_log = known.last_applied.map(|id| LogId {
         index: id.index + 100,
         ..id
@@ -139,10 +152,10 @@ async fn a_deposed_leader_waits_for_its_successor() {
         leadership_transfer_from: Some(known.vote),
         ..VoteRequest::new(Vote::new(known.current_term + 1, 2), longer_log)
     };
-    assert!(first.raft.vote(request).await.unwrap().vote_granted);
-    let mut status = first.status();
-    let deposed = status.wait_for(|status| status.leader.is_none());
-    timeout(TIMEOUT, deposed).await.in_time().expect("open");
+    assert!(manager.raft.vote(request).await.unwrap().vote_granted);
+    let mut status = manager.status();
+    let leaderless = status.wait_for(|status| status.leader.is_none());
+    timeout(TIMEOUT, leaderless).await.in_time().expect("open");
 
     let heartbeat = AppendEntriesRequest {
         vote: Vote::new_committed(known.current_term + 1, 2),
@@ -150,9 +163,9 @@ async fn a_deposed_leader_waits_for_its_successor() {
         entries: Vec::new(),
         leader_commit: None,
     };
-    let (asked, heard) = futures::join!(first.wait_for_leader(), first.raft.append_entries(heartbeat));
+    let (asked, heard) = futures::join!(manager.wait_for_leader(), manager.raft.append_entries(heartbeat));
     heard.unwrap().unwrap();
-    assert_eq!(asked, Some("n2".into()));
+    asked
 }
 
 /// It would write to its card each time.
