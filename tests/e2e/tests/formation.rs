@@ -2,8 +2,8 @@
 
 use anyhow::{Context, Result, ensure};
 use bramble_e2e::{
-    contains, docker, insist, leader, manager_and_worker, nginx_answers, notice_soon, refused, settled,
-    until, words,
+    bramble, contains, docker, insist, leader, manager_and_worker, nginx_answers, notice_soon, refused,
+    settled, until, words,
 };
 use lab::{Board, Lab};
 use std::fs;
@@ -40,7 +40,15 @@ fn cards_of_raspberry_pi_imager() -> Result<()> {
             Ok((!fs::read_to_string(board.config())?.contains("$y$")).then_some(()))
         })?;
     }
-    Ok(())
+
+    // Imager never showed the name that a PC must join by, and the owner's own name for the cluster is another.
+    let alone = lab.board(4);
+    bramble(alone, &["swarm", "rename", "home"]).ok()?;
+    let lines = bramble(alone, &["swarm", "join-key"]).ok()?;
+    let card = fs::read_to_string(alone.config())?;
+    let name = card.lines().find(|line| line.starts_with("cluster = \"anna-"));
+    contains(&lines, name.context("the card names no cluster")?)?;
+    contains(&lines, "join-key = \"$y$j9T$other$hash\"")
 }
 
 /// Boards that don't know how many they are may found a cluster each, as long as they don't see each other. Then one goes to the other,

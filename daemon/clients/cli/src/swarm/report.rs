@@ -10,17 +10,16 @@ const ROOT_WARNING: &str = "\
 The old root key stays valid until every board has the new one, and a lost manager's card has the old key.
 Switch these boards on, or remove them (docker node rm).";
 
-/// The join key, and how cards get it.
+/// The join key, and how cards get it. The page may show another name than the one that boards join by.
 pub(super) fn join_key(keys: &KeyStatus) -> String {
     let Some(key) = &keys.join_key else {
         return NO_JOIN_KEY.to_owned();
     };
+    let (cluster, key) = (&keys.cluster, key.reveal());
     format!(
-        "New cards need this line in bramble.toml:\n\n    join-key = {:?}\n\nhardware/flash reads the key \
-         from ~/.config/bramble/{}.conf: replace the old key there, without the quotes.\nOn a computer \
-         without that file, use --join-key-file. bramble password shows the web page's password.",
-        key.reveal(),
-        keys.cluster
+        "A new card or PC needs these lines in bramble.toml:\n\n    cluster = {cluster:?}\n    join-key = {key:?}\n\n\
+         hardware/flash reads the key from ~/.config/bramble/{cluster}.conf: replace the old key there, without the quotes.\n\
+         On a computer without that file, use --join-key-file. bramble password shows the web page's password."
     )
 }
 
