@@ -86,7 +86,9 @@ pub fn next_board_name(members: &[&str]) -> String {
 
 /// The two parts of that name.
 pub fn next_in_series<'a>(members: &[&'a str]) -> (&'a str, usize) {
-    let numbered = members.iter().filter_map(|name| {
+    // A PC's host name can be any text, and the page puts the stem into a shell command.
+    let valid = members.iter().filter(|name| model::is_board_name(name));
+    let numbered = valid.filter_map(|name| {
         let (stem, number) = name.rsplit_once('-').filter(|(stem, _)| *stem != "bramble")?;
         Some((number.parse::<usize>().ok()?, stem))
     });
@@ -154,6 +156,7 @@ mod tests {
         assert_eq!(next_board_name(&["home-1", "home-7", "nas"]), "home-8");
         assert_eq!(next_board_name(&["home-1", "cellar", "nas"]), "home-4");
         assert_eq!(next_board_name(&["kitchen", "bramble-104233"]), "board-3");
+        assert_eq!(next_board_name(&["home-1", "ann's pc-9"]), "home-3");
     }
 
     #[test]

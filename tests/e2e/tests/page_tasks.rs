@@ -395,7 +395,7 @@ fn add_a_board(owner: &mut Owner<'_>) -> Result<()> {
     follow(browser, "/boards/add")?;
     audit(browser, "add-a-board")?;
     browser.click("#by-file > summary")?;
-    let settings = page::download(browser, "[value=card]", "hostname = \"page-tasks-4\"")?;
+    let settings = page::download(browser, "[value=card]", "hostname = \"board-4\"")?;
     // Of its own card, the board keeps only what ties it to the lab.
     let new = owner.lab.board(4);
     let card = fs::read_to_string(new.config())?;
@@ -412,7 +412,7 @@ fn add_a_board(owner: &mut Owner<'_>) -> Result<()> {
         owner.lab,
         owner.board,
         "node ls --format {{.Hostname}}={{.Status}}",
-        |nodes| nodes.contains("page-tasks-4=Ready"),
+        |nodes| nodes.contains("board-4=Ready"),
     )
     .map(drop)
 }
