@@ -56,7 +56,7 @@ fn missed_releases(lab: &Lab, boards: &mut [Appliance<'_>]) -> Result<()> {
     contains(&plan, "protocol-5/bramble.raucb: version 2")?;
 
     let mut update = std::process::Command::new(lab::cargo::daemon_binary())
-        .args(["update", "--latest", "--host", &board.docker_host()])
+        .args(["update", "--latest", "--api", &board.docker_host()])
         .spawn()?;
     let begun = lab.wait_for("the first update", TIMEOUT, || {
         Ok(command(board, "operation ls")

@@ -24,14 +24,16 @@ impl Socket {
     /// # Errors
     /// If the context, the certificates or the login by SSH are unusable.
     pub fn client(&self) -> anyhow::Result<ApiClient> {
-        let choice = Choice {
-            host: self
-                .socket()
-                .map(|path| format!("unix://{path}"))
-                .or(self.api.clone()),
+        Ok(ApiClient::of_cluster(self.choice().open(Prompts::Allowed)?))
+    }
+
+    /// The cluster that these options name.
+    pub(crate) fn choice(&self) -> Choice {
+        let socket = self.socket().map(|path| format!("unix://{path}"));
+        Choice {
+            host: socket.or(self.api.clone()),
             context: self.context.clone(),
-        };
-        Ok(ApiClient::of_cluster(choice.open(Prompts::Allowed)?))
+        }
     }
 
     /// The client for commands about this board, which ignore a remote `DOCKER_HOST`.

@@ -2,9 +2,9 @@
 
 mod show;
 
+use crate::options::Socket;
 use clap::{ArgGroup, Args};
-use client::ApiClient;
-use client::{Choice, Prompts};
+use client::{ApiClient, Prompts};
 use model::AppUpdateMode;
 use show::ShowUpdate;
 use std::path::PathBuf;
@@ -64,11 +64,10 @@ pub struct Update {
     /// URL of the latest release's bundle; "" for the one that the boards' image names.
     #[arg(long, value_name = "URL")]
     releases_url: Option<String>,
-    /// Docker context of the cluster, or its file, with the admin role.
-    #[arg(long, value_name = "NAME")]
-    context: Option<PathBuf>,
-    /// Engine API of a manager [default: the one in DOCKER_HOST, else /run/docker.sock].
-    #[arg(long, value_name = "HOST")]
+    #[command(flatten)]
+    socket: Socket,
+    /// The older form of `--api`.
+    #[arg(long, hide = true, conflicts_with = "api")]
     host: Option<String>,
     /// Timeout for each step on one board, in minutes.
     #[arg(long, value_name = "MINUTES", default_value_t = management::UPDATE_STEP_MINUTES, value_parser = clap::value_parser!(u64).range(1..))]
@@ -83,10 +82,8 @@ pub struct Update {
 /// # Errors
 /// A board that could not be updated, and the reason.
 pub(crate) async fn run(arguments: &Update) -> anyhow::Result<()> {
-    let choice = Choice {
-        host: arguments.host.clone(),
-        context: arguments.context.clone(),
-    };
+    let mut choice = arguments.socket.choice();
+    choice.host = arguments.host.clone().or(choice.host);
     // Unlike the other commands, an update must reach boards of any release.
     let api_client = ApiClient::at(choice.open(Prompts::Allowed)?);
     let source = match (&arguments.url, &arguments.bundle) {
