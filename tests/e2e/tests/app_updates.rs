@@ -294,5 +294,9 @@ fn offered_restore_works_after_a_nightly_backup(site: &Site<'_>) -> Result<()> {
     let app = site.state_becomes("skipped")?;
     ensure!(app["Updates"]["Failure"].is_null(), "the warning stays: {app}");
     contains(&site.last_operation("State", "done")?.to_string(), "RestoreApp")?;
-    bramble(board, &["app", "dismiss", "db"]).ok().map(drop)
+    bramble(board, &["app", "dismiss", "db"]).ok()?;
+
+    let restore = crate::undo::newest(site.lab, board, "restore of rows")?;
+    bramble(board, &["undo", &restore, "--yes"]).ok()?;
+    site.has_rows("100|migrated")
 }
