@@ -27,7 +27,10 @@ pub(super) fn tab(view: &View<'_>) -> Html {
         (input("For whom", "name").example("anns-laptop").required())
         (select("Role", "role", &ROLES, "deploy"))
         (input("Days until it expires", "days").kind("number").value("365").required())
-        p.quiet { "Then run " code { "docker context import NAME FILE" } " on that computer." }
+        p.quiet {
+            "On that computer, run " code { "docker context import NAME FILE" } ", or name the file: "
+            code { "bramble status --context FILE" } "."
+        }
     };
     html! {
         (section("passwords", "Change a password", html! { div.card { (Target("/password", &[]).fields("password", password, ("change", "Change"))) } }))
