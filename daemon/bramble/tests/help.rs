@@ -99,26 +99,33 @@ fn each_command_has_an_example_and_each_list_has_json() -> Result<()> {
     Ok(())
 }
 
+/// The lines of a help, except those on the options that every command has.
+fn without_common_options(lines: Vec<&str>) -> Vec<&str> {
+    const COMMON: [&str; 4] = ["-h, --help", "help  ", "--api <HOST>", "--context <NAME>"];
+    let (mut kept, mut lines) = (Vec::new(), lines.into_iter());
+    while let Some(line) = lines.next() {
+        let option = line.trim_start();
+        if COMMON.contains(&option) {
+            // A long help describes the option below its name, up to an empty line.
+            lines.find(|line| line.is_empty());
+        } else if !COMMON.iter().any(|common| option.starts_with(common)) {
+            kept.push(line);
+        }
+    }
+    kept
+}
+
 /// The reference's sections on a command and its subcommands. Examples that a subcommand shares with its parent stand once.
 fn reference(command: &[&str], parents_help: &str) -> Result<String> {
     let text = help(command)?;
-    let is_common = |line: &&str| {
-        let option = line.trim_start();
-        option.starts_with("-h, --help")
-            || option.starts_with("help  ")
-            || ["--api <HOST>", "--context <NAME>"]
-                .iter()
-                .any(|common| option.starts_with(common))
-    };
     let own = match text.split_once("\nExample") {
         Some((own, examples)) if parents_help.ends_with(examples) => own,
         _ => &text,
     };
-    let lines: Vec<&str> = own
-        .lines()
-        .filter(|line| command.is_empty() || !is_common(line))
-        .map(str::trim_end)
-        .collect();
+    let mut lines: Vec<&str> = own.lines().map(str::trim_end).collect();
+    if !command.is_empty() {
+        lines = without_common_options(lines);
+    }
     let shown = (lines.join("\n") + "\n\n").replace("\nOptions:\n\n", "\n");
 
     let (level, name) = (
