@@ -4,7 +4,9 @@ use crate::host::certificate_advice;
 use crate::{Host, in_time, unavailable};
 use anyhow::anyhow;
 use axum::body::Body;
+use futures::TryStreamExt as _;
 use http::{Request, Response};
+use hyper::body::Incoming;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use model::errdefs::Error;
@@ -45,7 +47,7 @@ impl Connections {
             match sender.try_send_request(request).await {
                 Ok(response) => {
                     self.keep(sender);
-                    return Ok(response.map(Body::new));
+                    return Ok(self.naming_the_host(response));
                 }
                 Err(mut error) => match error.take_message() {
                     Some(unsent) => request = unsent,
@@ -65,7 +67,14 @@ impl Connections {
             .await
             .map_err(|error| self.lost(error))?;
         self.keep(sender);
-        Ok(response.map(Body::new))
+        Ok(self.naming_the_host(response))
+    }
+
+    /// A response that breaks off fails with the host's name. The libraries' own errors name only their buffers and chunks.
+    fn naming_the_host(&self, response: Response<Incoming>) -> Response<Body> {
+        let host = self.host.clone();
+        let broken = move |_| Error::Unavailable(format!("the response from {host} has broken off"));
+        response.map(|body| Body::from_stream(Body::new(body).into_data_stream().map_err(broken)))
     }
 
     fn take_idle(&self) -> Option<SendRequest<Body>> {
@@ -105,5 +114,45 @@ impl Connections {
             "the connection to {} failed: {error:#}{advice}",
             self.host
         ))
+    }
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+pub(crate) mod tests {
+    use crate::{ApiClient, Host};
+    use management::api::Call;
+    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+    use tokio::net::UnixListener;
+
+    /// A server that answers each request with these bytes, and closes the connection.
+    pub fn answering(folder: &tempfile::TempDir, response: String) -> Host {
+        let socket = folder.path().join("api.sock");
+        let listener = UnixListener::bind(&socket).unwrap();
+        tokio::spawn(async move {
+            while let Ok((mut stream, _)) = listener.accept().await {
+                let mut head = BufReader::new(&mut stream).lines();
+                while !head.next_line().await.unwrap().unwrap().is_empty() {}
+                stream.write_all(response.as_bytes()).await.unwrap();
+            }
+        });
+        Host::Unix(socket)
+    }
+
+    #[tokio::test]
+    async fn a_response_that_breaks_off_names_the_host_once() {
+        let folder = tempfile::tempdir().unwrap();
+        let host = answering(
+            &folder,
+            "HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\nhalf".to_owned(),
+        );
+        let expected = format!("the response from {host} has broken off");
+        let client = ApiClient::at(host);
+
+        let whole = client.get::<()>("/nodes").await.unwrap_err();
+        assert_eq!(whole.to_string(), expected);
+
+        let download = client.download(Call::<()>::new("GET", "/file"), std::io::sink());
+        assert_eq!(format!("{:#}", download.await.unwrap_err()), expected);
     }
 }

@@ -32,7 +32,7 @@ use model::errdefs::{Error, REASON_HEADER, Reason};
 use model::{AccessRole, InProcess, ListReader};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use server_check::ServerCheck;
+use server_check::{Refusal, ServerCheck};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,10 +71,17 @@ impl ApiClient {
 
     /// A command's client of a cluster. It refuses a server that is not Bramble, or whose release is too far from the command's.
     pub fn of_cluster(host: Host) -> Self {
-        Self(Transport::Connections(
-            Connections::new(host),
-            Some(Arc::default()),
-        ))
+        Self::checking(host, release::refusal)
+    }
+
+    /// A client of a cluster of any release, for updates. It refuses a server that is not Bramble.
+    pub fn of_any_release(host: Host) -> Self {
+        Self::checking(host, release::refusal_of_product)
+    }
+
+    fn checking(host: Host, refusal: Refusal) -> Self {
+        let check = Arc::new(ServerCheck::new(refusal));
+        Self(Transport::Connections(Connections::new(host), Some(check)))
     }
 
     /// A client of this host, whatever runs there.
@@ -278,7 +285,11 @@ async fn read(body: Body) -> Result<Bytes, Error> {
 }
 
 fn unavailable(error: impl Into<anyhow::Error>) -> Error {
-    Error::Unavailable(format!("{:#}", error.into()))
+    let error = error.into();
+    let mut causes: Vec<String> = error.chain().map(ToString::to_string).collect();
+    // The error of a body has the text of its cause.
+    causes.dedup();
+    Error::Unavailable(causes.join(": "))
 }
 
 /// Builds the single-threaded runtime that a command runs its requests on.

@@ -33,11 +33,15 @@ pub(crate) fn refusal(server: &str) -> Option<String> {
     refusal_by(server, OWN)
 }
 
+/// The same for a command that works with every release.
+pub(crate) fn refusal_of_product(server: &str) -> Option<String> {
+    (!server.starts_with("Bramble"))
+        .then(|| format!("is not a Bramble cluster, but {server}: {NAME_A_CLUSTER}"))
+}
+
 fn refusal_by(server: &str, own: &str) -> Option<String> {
-    if !server.starts_with("Bramble") {
-        return Some(format!(
-            "is not a Bramble cluster, but {server}: {NAME_A_CLUSTER}"
-        ));
+    if let Some(reason) = refusal_of_product(server) {
+        return Some(reason);
     }
     let (lead, release) = lead(server, own).filter(|(lead, _)| lead.abs() > 1)?;
     let update = if lead < 0 {

@@ -8,8 +8,11 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::sync::Mutex;
 
-#[derive(Default)]
+/// The reason why a command must not use the server of this name and release.
+pub(crate) type Refusal = fn(&str) -> Option<String>;
+
 pub(crate) struct ServerCheck {
+    refusal: Refusal,
     /// Set once the check has passed.
     server: OnceLock<Option<String>>,
     /// Locked during a check.
@@ -19,6 +22,15 @@ pub(crate) struct ServerCheck {
 }
 
 impl ServerCheck {
+    pub fn new(refusal: Refusal) -> Self {
+        Self {
+            refusal,
+            server: OnceLock::new(),
+            last_error: Mutex::default(),
+            failures: AtomicUsize::default(),
+        }
+    }
+
     /// The server's name and release, once the check has passed.
     pub fn server(&self) -> Option<&str> {
         self.server.get()?.as_deref()
@@ -37,17 +49,19 @@ impl ServerCheck {
             return Err(error.clone());
         }
 
-        let server = check_server(connections).await.inspect_err(|error| {
-            *last_error = Some(error.clone());
-            self.failures.fetch_add(1, Ordering::Relaxed);
-        })?;
+        let server = check_server(connections, self.refusal)
+            .await
+            .inspect_err(|error| {
+                *last_error = Some(error.clone());
+                self.failures.fetch_add(1, Ordering::Relaxed);
+            })?;
         self.server.get_or_init(|| server);
         Ok(())
     }
 }
 
 /// Returns the server's name and release, unless a command must not use that server.
-async fn check_server(connections: &Connections) -> Result<Option<String>, Error> {
+async fn check_server(connections: &Connections, refusal: Refusal) -> Result<Option<String>, Error> {
     let ping = async {
         let (head, body) = connections
             .exchange(request("GET", "/_ping", None)?)
@@ -63,20 +77,40 @@ async fn check_server(connections: &Connections) -> Result<Option<String>, Error
         Ok::<_, Error>(release::server(&head.headers).map(str::to_owned))
     };
     let server = in_time(&connections.host, ping).await??;
-    match server.as_deref().and_then(release::refusal) {
+    match server.as_deref().and_then(refusal) {
         Some(reason) => Err(Error::Invalid(format!("{} {reason}", connections.host))),
         None => Ok(server),
     }
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
+#[cfg(unix)]
 mod tests {
+    use crate::connections::tests::answering;
     use crate::{ApiClient, Host};
     use futures::future::join_all;
     use http::Method;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
     use tokio::net::UnixListener;
+
+    #[tokio::test]
+    async fn an_update_reaches_every_release_but_no_other_product() {
+        let ask = async |server: &str, client: fn(Host) -> ApiClient| {
+            let folder = tempfile::tempdir().unwrap();
+            let response =
+                format!("HTTP/1.1 200 OK\r\nserver: {server} (linux)\r\ncontent-length: 0\r\n\r\n");
+            client(answering(&folder, response))
+                .ask(Method::GET, "/swarm", None)
+                .await
+        };
+
+        ask("Bramble/0.1.0", ApiClient::of_any_release).await.unwrap();
+        ask("Bramble/0.1.0", ApiClient::of_cluster).await.unwrap_err();
+
+        let refused = ask("Docker/28.2.2", ApiClient::of_any_release).await.unwrap_err();
+        assert!(refused.to_string().contains("not a Bramble cluster"), "{refused}");
+    }
 
     #[tokio::test]
     async fn concurrent_requests_share_a_failed_check_and_a_later_request_repeats_it() {

@@ -133,7 +133,7 @@ impl ApiClient {
     pub async fn download<T>(&self, call: Call<T>, mut to: impl std::io::Write) -> anyhow::Result<()> {
         let mut pieces = self.open(call).await?.into_data_stream();
         while let Some(piece) = pieces.next().await {
-            to.write_all(&piece?)?;
+            to.write_all(&piece.map_err(crate::unavailable)?)?;
         }
         Ok(())
     }

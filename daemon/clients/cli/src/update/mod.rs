@@ -84,8 +84,7 @@ pub struct Update {
 pub(crate) async fn run(arguments: &Update) -> anyhow::Result<()> {
     let mut choice = arguments.socket.choice();
     choice.host = arguments.host.clone().or(choice.host);
-    // Unlike the other commands, an update must reach boards of any release.
-    let api_client = ApiClient::at(choice.open(Prompts::Allowed)?);
+    let api_client = ApiClient::of_any_release(choice.open(Prompts::Allowed)?);
     let source = match (&arguments.url, &arguments.bundle) {
         (Some(url), _) => Source::Url(url.clone()),
         (None, Some(file)) => Source::File(file.clone()),
