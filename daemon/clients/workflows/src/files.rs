@@ -9,6 +9,8 @@ use model::{Node, NodeState, Protocol, Volume, VolumeStatus};
 pub struct Place {
     /// The ID of the board's node.
     pub node: String,
+    /// The board's name.
+    pub board: String,
     /// The volume's name on that board.
     pub volume: String,
 }
@@ -29,6 +31,7 @@ impl Place {
             let node = server_of_share(&status, nodes).ok_or_else(unserved)?;
             return Ok(Self {
                 node: node.id.to_string(),
+                board: node.description.hostname.clone(),
                 volume: name.clone(),
             });
         }
@@ -54,6 +57,7 @@ impl Place {
         }
         Ok(Self {
             node: node.id.to_string(),
+            board: node.description.hostname.clone(),
             volume: name.rsplit('/').next().unwrap_or(name).to_owned(),
         })
     }

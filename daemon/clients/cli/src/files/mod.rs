@@ -229,10 +229,10 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
     match command {
         Command::Ls { output, .. } => remote.list(&path, output.json).await,
         Command::Upload { sources, options, .. } => {
-            Box::pin(upload::run(&remote, &sources, &path, options)).await
+            remote.transferred(Box::pin(upload::run(&remote, &sources, &path, options)).await)
         }
         Command::Download { folder, options, .. } => {
-            Box::pin(download::run(&remote, &path, &folder, options)).await
+            remote.transferred(Box::pin(download::run(&remote, &path, &folder, options)).await)
         }
         Command::Unpack {
             folder,
@@ -273,6 +273,17 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
 }
 
 impl Remote<'_> {
+    /// A lost connection names the board that the command talks to, which may only be passing the files on.
+    fn transferred(&self, result: anyhow::Result<()>) -> anyhow::Result<()> {
+        let Place { board, volume, .. } = &self.place;
+        result.map_err(|error| match client::status(&error) {
+            Some(503) => error.context(format!(
+                "the transfer has stopped; check that {board}, which has {volume}, is ready (bramble board ls)"
+            )),
+            _ => error,
+        })
+    }
+
     /// An unsorted page: for each sorted page, the board would read the whole folder.
     async fn page(&self, path: &str, after: Option<&str>) -> anyhow::Result<model::FileListing> {
         Ok(self
@@ -321,7 +332,7 @@ impl Remote<'_> {
 
     /// Deletes an entry so that the deletion can be undone, and says if it can't.
     async fn set_aside(&self, path: String) -> anyhow::Result<()> {
-        let Place { node, volume } = &self.place;
+        let Place { node, volume, .. } = &self.place;
         let outlook = workflows::undo::outlook_of_files(self.api_client, volume).await;
 
         let id = model::OperationId::generate(&mut rand::rng());

@@ -37,6 +37,7 @@ fn engine() -> ApiClient {
 
 fn selection(form: &str) -> Selection {
     let place = Place {
+        board: "home-1".to_owned(),
         node: "n1".to_owned(),
         volume: "photos".to_owned(),
     };
