@@ -166,7 +166,10 @@ fn explains_wrong_addresses_and_certificates(board: &Board, laptop: &Laptop<'_>)
         let line = format!("DOCKER_CERT_PATH={folder} DOCKER_HOST=tcp://{address}:{port} bramble app ls");
         contains(&laptop.types(&line).fails()?, advice)?;
     }
-    Ok(())
+
+    // This address leads to the board too, but is not in its certificate.
+    let other_name = format!("bramble --api 'tcp://[::ffff:{address}]' app ls");
+    contains(&laptop.types(&other_name).fails()?, "or as BOARD.local")
 }
 
 /// A board whose packets are lost resets no connection.

@@ -46,7 +46,8 @@ pub fn done(result: anyhow::Result<()>) -> ExitCode {
         Err(error) => {
             // Errors quote programs and servers, which must not control the terminal.
             let is_control = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\t');
-            eprintln!("bramble: {}", format!("{error:#}").replace(is_control, " "));
+            let text = model::errdefs::without_grpc_prefixes(format!("{error:#}"));
+            eprintln!("bramble: {}", text.replace(is_control, " "));
             ExitCode::from(exit_code(&error))
         }
     }

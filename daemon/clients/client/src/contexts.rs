@@ -68,7 +68,7 @@ impl Context {
     }
 
     fn unpack(file: &Path) -> anyhow::Result<Self> {
-        const INVALID: &str = "not a file written by bramble context create";
+        const INVALID: &str = "not a file written by bramble context create, or damaged: download a new certificate from the web page";
         let (mut host, mut tls) = (None, TlsFiles::default());
         let mut archive = tar::Archive::new(std::fs::File::open(file)?);
         for entry in archive.entries()?.take(MAX_ENTRIES) {

@@ -197,11 +197,14 @@ pub(crate) fn certificate_advice(error: &std::io::Error) -> &'static str {
     use rustls::AlertDescription::{
         BadCertificate, CertificateExpired, CertificateUnknown, DecryptError, UnknownCA,
     };
-    use rustls::CertificateError::{BadSignature, UnknownIssuer};
+    use rustls::CertificateError::{BadSignature, NotValidForName, NotValidForNameContext, UnknownIssuer};
 
     match error.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature)) => {
             ". The context is of another cluster, or the cards were written again: download a new certificate from the web page"
+        }
+        Some(rustls::Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. })) => {
+            ". Name the board by its own IP address, or as BOARD.local"
         }
         Some(rustls::Error::AlertReceived(
             BadCertificate | CertificateExpired | CertificateUnknown | DecryptError | UnknownCA,

@@ -98,7 +98,7 @@ impl DataFolder {
             false => problem(
                 Severity::Question,
                 format!(
-                    "{shown} has files, but the app gets the volume {volume} without them. To bring them along, add --copy-folders."
+                    "{shown} has files, but the app gets the volume {volume} without them. To bring them along, add --copy-folders, which needs the role admin."
                 ),
             ),
         }

@@ -87,7 +87,7 @@ impl Exec {
             .map(|number| format!("replica {number} of "))
             .unwrap_or_default();
         bail!(
-            "{replica}{service} is not running: see bramble app logs {app} {service}, or use bramble app run"
+            "{replica}{service} is not running: see why with bramble app show {app}, or use bramble app run"
         )
     }
 }
