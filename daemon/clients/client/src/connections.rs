@@ -47,7 +47,7 @@ impl Connections {
             match sender.try_send_request(request).await {
                 Ok(response) => {
                     self.keep(sender);
-                    return Ok(self.naming_the_host(response));
+                    return Ok(self.with_host_in_errors(response));
                 }
                 Err(mut error) => match error.take_message() {
                     Some(unsent) => request = unsent,
@@ -67,11 +67,11 @@ impl Connections {
             .await
             .map_err(|error| self.lost(error))?;
         self.keep(sender);
-        Ok(self.naming_the_host(response))
+        Ok(self.with_host_in_errors(response))
     }
 
     /// A response that breaks off fails with the host's name. The libraries' own errors name only their buffers and chunks.
-    fn naming_the_host(&self, response: Response<Incoming>) -> Response<Body> {
+    fn with_host_in_errors(&self, response: Response<Incoming>) -> Response<Body> {
         let host = self.host.clone();
         let broken = move |_| Error::Unavailable(format!("the response from {host} has broken off"));
         response.map(|body| Body::from_stream(Body::new(body).into_data_stream().map_err(broken)))

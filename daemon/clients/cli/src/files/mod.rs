@@ -229,10 +229,10 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
     match command {
         Command::Ls { output, .. } => remote.list(&path, output.json).await,
         Command::Upload { sources, options, .. } => {
-            remote.transferred(Box::pin(upload::run(&remote, &sources, &path, options)).await)
+            remote.add_board_to_error(Box::pin(upload::run(&remote, &sources, &path, options)).await)
         }
         Command::Download { folder, options, .. } => {
-            remote.transferred(Box::pin(download::run(&remote, &path, &folder, options)).await)
+            remote.add_board_to_error(Box::pin(download::run(&remote, &path, &folder, options)).await)
         }
         Command::Unpack {
             folder,
@@ -273,8 +273,8 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
 }
 
 impl Remote<'_> {
-    /// A lost connection names the board that the command talks to, which may only be passing the files on.
-    fn transferred(&self, result: anyhow::Result<()>) -> anyhow::Result<()> {
+    /// A connection's error names only the board that the command talks to, which may be a proxy for the volume's board.
+    fn add_board_to_error(&self, result: anyhow::Result<()>) -> anyhow::Result<()> {
         let Place { board, volume, .. } = &self.place;
         result.map_err(|error| match client::status(&error) {
             Some(503) => error.context(format!(
