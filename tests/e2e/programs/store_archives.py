@@ -22,6 +22,11 @@ services:
     environment: {PUID: $PUID, TZ: $TZ, PASSWORD: same-for-all}
     ports: [{target: 80, published: "8100", protocol: tcp}]
     volumes: [{type: bind, source: /DATA/AppData/$AppID/pages, target: /pages}]
+    depends_on: {setup: {condition: service_completed_successfully}}
+  setup:
+    image: nginx:1.10
+    entrypoint: [touch, /pages/prepared]
+    volumes: [{type: bind, source: /DATA/AppData/$AppID/pages, target: /pages}]
 x-casaos:
   main: web
   port_map: "8100"

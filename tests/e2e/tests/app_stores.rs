@@ -150,7 +150,7 @@ fn a_casaos_app_is_like_a_ready_app(site: &Site<'_>, web: &Web) -> Result<()> {
             "web",
             "sh",
             "-c",
-            "echo $PUID:$PASSWORD | tee /pages/today",
+            "test -e /pages/prepared && echo $PUID:$PASSWORD | tee /pages/today",
         ],
     );
     contains(&inside.ok()?, &format!("1000:{password}"))?;

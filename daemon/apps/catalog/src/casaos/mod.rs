@@ -168,9 +168,28 @@ impl App {
         file
     }
 
+    /// The names of the services that become jobs: by their mode, or because another service waits for their end.
+    fn jobs(&self) -> Vec<String> {
+        let is_awaited = |name: &str| {
+            let mut dependencies = self.services.iter().map(|other| &other.rest["depends_on"][name]);
+            dependencies.any(|dependency| dependency["condition"] == "service_completed_successfully")
+        };
+        self.services
+            .iter()
+            .filter(|service| {
+                text(&service.rest["deploy"]["mode"]).ends_with("-job") || is_awaited(&service.name)
+            })
+            .map(|service| service.name.clone())
+            .collect()
+    }
+
     fn into_entry(mut self) -> Result<CatalogEntry, String> {
+        let jobs = self.jobs();
         for service in &mut self.services {
-            service.label("bramble.update", "notify");
+            // The cluster refuses this label on a job.
+            if !jobs.contains(&service.name) {
+                service.label("bramble.update", "notify");
+            }
             service.turn_reservation_into_estimate();
         }
         let mut entry = AppDescription::default().entry(&self.name, &yaml::print(&self.to_json())?);

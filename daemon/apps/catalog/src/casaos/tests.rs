@@ -52,6 +52,23 @@ fn an_app_gets_a_route_volumes_and_the_usual_questions() {
 }
 
 #[test]
+fn jobs_get_no_update_policy() {
+    let services = "
+  web:
+    image: a
+    depends_on: { setup: { condition: service_completed_successfully }, db: { condition: service_healthy } }
+  db: { image: a, depends_on: [setup] }
+  setup: { image: a }
+  report: { image: a, deploy: { mode: replicated-job } }";
+    let (_, services) = app(services, "");
+    let has_policy = |name: &str| services[name]["labels"]["bramble.update"] == "notify";
+    assert_eq!(
+        ["web", "db", "setup", "report"].map(has_policy),
+        [true, true, false, false]
+    );
+}
+
+#[test]
 fn a_page_that_no_route_can_reach_keeps_its_port() {
     for (keys, scheme, page) in [
         ("ports: ['81:443']", "https", "https://:${PORT}/"),
