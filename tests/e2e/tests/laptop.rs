@@ -126,6 +126,15 @@ fn deploys_and_follows_a_log(lab: &Lab, board: &Board, laptop: &Laptop<'_>) -> R
     laptop.types(append).ok()?;
     shows("a later line")?;
 
+    let files = |line: &str| laptop.types(&format!("bramble --context home.dockercontext files {line}"));
+    files("mkdir shop_data:/old").ok()?;
+    contains(
+        &files("mv shop_data:/old other:/new").fails()?,
+        "not in the volume",
+    )?;
+    files("mv shop_data:/old shop_data:/new").ok()?;
+    files("ls shop_data:/new").ok()?;
+
     // The board's join key is not on the laptop.
     contains(
         &laptop
@@ -178,11 +187,20 @@ fn gives_up_on_a_silent_board(lab: &Lab, board: &Board, laptop: &Laptop<'_>) -> 
     let shows = |text: &str| lab.wait_for(text, TIMEOUT, || contains(&log.said(), text).map(Some));
     shows("a later line")?;
 
+    fs::File::create(laptop.home.join("film"))?.set_len(4 << 30)?;
+    let upload = laptop.starts("exec bramble files upload film shop_data:/")?;
+    lab.wait_for("the upload's first 10 MB", TIMEOUT, || {
+        script(laptop.computer, "ss -tni | grep -E 'bytes_acked:[0-9]{8}'").map(Some)
+    })?;
+
     one_way::begin(board, Way::Sent)?;
     let (refused, ended) = (laptop.types("bramble app ls"), shows("ended with 1"));
+    let stopped = lab.wait_for("the upload's end", TIMEOUT, || {
+        contains(&upload.said(), "Check that board's power").map(Some)
+    });
     one_way::end(board)?;
     contains(&refused.fails()?, "Check that board's power")?;
-    ended
+    ended.and(stopped)
 }
 
 /// The laptop's own machine becomes the worker, which spares a third board.

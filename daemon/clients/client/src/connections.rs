@@ -1,6 +1,6 @@
 //! The connections to one host. Those to another computer are reused, as each costs a TLS handshake, or a process on both sides.
 
-use crate::host::certificate_advice;
+use crate::host::{CHECK_THE_BOARD, certificate_advice};
 use crate::{Host, in_time, unavailable};
 use anyhow::anyhow;
 use axum::body::Body;
@@ -11,6 +11,7 @@ use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use model::errdefs::Error;
 use parking_lot::Mutex;
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -42,7 +43,16 @@ impl Connections {
     }
 
     /// Sends a request, and returns once the response's head has arrived.
-    pub async fn exchange(&self, mut request: Request<Body>) -> Result<Response<Body>, Error> {
+    pub async fn exchange(&self, request: Request<Body>) -> Result<Response<Body>, Error> {
+        tokio::select! {
+            response = self.send(request) => response,
+            () = Box::pin(self.host.until_gone()) => {
+                Err(Error::Unavailable(format!("{} no longer answers{CHECK_THE_BOARD}", self.host)))
+            }
+        }
+    }
+
+    async fn send(&self, mut request: Request<Body>) -> Result<Response<Body>, Error> {
         while let Some(mut sender) = self.take_idle() {
             match sender.try_send_request(request).await {
                 Ok(response) => {
@@ -70,10 +80,9 @@ impl Connections {
         Ok(self.with_host_in_errors(response))
     }
 
-    /// A response that breaks off fails with the host's name. The libraries' own errors name only their buffers and chunks.
     fn with_host_in_errors(&self, response: Response<Incoming>) -> Response<Body> {
         let host = self.host.clone();
-        let broken = move |_| Error::Unavailable(format!("the response from {host} has broken off"));
+        let broken = move |error| broken_response(&host, &anyhow::Error::new(error));
         response.map(|body| Body::from_stream(Body::new(body).into_data_stream().map_err(broken)))
     }
 
@@ -117,12 +126,26 @@ impl Connections {
     }
 }
 
+/// Names the host, and the system's reason, such as a timeout. The libraries' own errors name only their buffers and chunks.
+fn broken_response(host: &Host, error: &anyhow::Error) -> Error {
+    let reason = error
+        .chain()
+        .filter_map(|cause| cause.downcast_ref::<std::io::Error>())
+        .find(|cause| cause.raw_os_error().is_some())
+        .map(|cause| match cause.kind() {
+            ErrorKind::TimedOut | ErrorKind::HostUnreachable => format!(": {cause}{CHECK_THE_BOARD}"),
+            _ => format!(": {cause}"),
+        })
+        .unwrap_or_default();
+    Error::Unavailable(format!("the response from {host} has broken off{reason}"))
+}
+
 #[cfg(test)]
 #[cfg(unix)]
 pub(crate) mod tests {
     use crate::{ApiClient, Host};
     use management::api::Call;
-    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+    use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
     use tokio::net::UnixListener;
 
     /// A server that answers each request with these bytes, and closes the connection.
@@ -154,5 +177,23 @@ pub(crate) mod tests {
 
         let download = client.download(Call::<()>::new("GET", "/file"), std::io::sink());
         assert_eq!(format!("{:#}", download.await.unwrap_err()), expected);
+    }
+
+    #[tokio::test]
+    async fn a_response_whose_connection_is_reset_says_so() {
+        let folder = tempfile::tempdir().unwrap();
+        let socket = folder.path().join("api.sock");
+        let listener = UnixListener::bind(&socket).unwrap();
+        tokio::spawn(async move {
+            // A socket that is closed with a request unread resets the connection.
+            let (mut stream, _) = listener.accept().await.unwrap();
+            stream.read_u8().await.unwrap();
+            let half = b"HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\nhalf";
+            stream.write_all(half).await.unwrap();
+        });
+
+        let client = ApiClient::at(Host::Unix(socket));
+        let error = client.get::<()>("/nodes").await.unwrap_err().to_string();
+        assert!(error.contains("has broken off: Connection reset"), "{error}");
     }
 }

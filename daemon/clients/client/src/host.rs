@@ -27,6 +27,13 @@ const KEEPALIVE: TcpKeepalive = TcpKeepalive::new()
     .with_time(Duration::from_secs(5))
     .with_interval(Duration::from_secs(5))
     .with_retries(3);
+/// The pause between two probes of a board that has not responded to a request yet, and the timeout of each probe.
+const PROBE_TIME: Duration = Duration::from_secs(6);
+/// After so many failed probes in a row, the board counts as gone.
+const MAX_FAILED_PROBES: usize = 3;
+/// Advice to append to the error of a board that does not answer.
+pub(crate) const CHECK_THE_BOARD: &str =
+    ". Check that board's power and network, or name another manager with --api tcp://BOARD";
 
 /// A connection over any transport.
 pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -154,6 +161,26 @@ impl Host {
             }
         }
     }
+
+    /// Ends once a board that is reached by TLS has gone. SSH has its own keepalive.
+    ///
+    /// TCP's keepalive is off while an upload has unsent data, and `TCP_USER_TIMEOUT` would also end an upload to a slow card.
+    pub(crate) async fn until_gone(&self) {
+        let Self::Tls { address, .. } = self else {
+            return std::future::pending().await;
+        };
+
+        let mut failed = 0;
+        while failed < MAX_FAILED_PROBES {
+            tokio::time::sleep(PROBE_TIME).await;
+            let is_there = match tokio::time::timeout(PROBE_TIME, TcpStream::connect(address)).await {
+                Ok(Ok(_)) => true,
+                Ok(Err(error)) => error.kind() == ErrorKind::ConnectionRefused,
+                Err(_) => false,
+            };
+            failed = if is_there { 0 } else { failed + 1 };
+        }
+    }
 }
 
 #[cfg(unix)]
@@ -184,9 +211,7 @@ fn tls_error(address: &str, error: &std::io::Error) -> anyhow::Error {
         ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset => {
             ". Only managers accept certificates: name a manager with --api tcp://BOARD, or use ssh://"
         }
-        ErrorKind::TimedOut | ErrorKind::HostUnreachable => {
-            ". Check that board's power and network, or name another manager with --api tcp://BOARD"
-        }
+        ErrorKind::TimedOut | ErrorKind::HostUnreachable => CHECK_THE_BOARD,
         _ => certificate_advice(error),
     };
     anyhow!("connecting to {address}: {error}{advice}")

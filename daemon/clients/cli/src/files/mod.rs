@@ -56,6 +56,24 @@ fn volume_path(text: &str) -> Result<VolumePath, String> {
     })
 }
 
+/// A second path of a command, which may repeat the volume's name, as the first path has it.
+fn path_within(place: &Place, text: &str) -> anyhow::Result<String> {
+    let Place { board, volume, .. } = place;
+    let Some((named, path)) = text.split_once(':') else {
+        return Ok(text.to_owned());
+    };
+    if named == volume || named.split_once('/') == Some((board, volume)) {
+        return Ok(format!("/{}", path.trim_start_matches('/')));
+    }
+
+    let names_a_volume = path.starts_with('/') && !named.starts_with('/') && volume_path(text).is_ok();
+    ensure!(
+        !names_a_volume,
+        "{text} is not in the volume {volume}: to copy files to another volume, download and upload them"
+    );
+    Ok(text.to_owned())
+}
+
 fn octal_mode(text: &str) -> Result<u32, String> {
     let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o7777);
     mode.ok_or_else(|| "expected an octal mode, such as 644".to_owned())
@@ -242,7 +260,7 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
         } => {
             let beside = path.rsplit_once('/').unwrap_or_default().0;
             let options = UnpackOptions {
-                folder: folder.unwrap_or_else(|| beside.to_owned()),
+                folder: path_within(&remote.place, folder.as_deref().unwrap_or(beside))?,
                 keeps_owners: options.owners,
                 replaces: options.replace,
                 code_page,
@@ -252,7 +270,10 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
         Command::Chmod { mode, .. } => remote.set_attributes(path, Some(mode), None).await,
         Command::Chown { owner, .. } => remote.set_attributes(path, None, Some(owner)).await,
         Command::Mkdir { .. } => remote.change(FileChange::MakeFolder(path)).await,
-        Command::Mv { path: to, .. } => remote.change(FileChange::Rename(path, to)).await,
+        Command::Mv { path: to, .. } => {
+            let to = path_within(&remote.place, &to)?;
+            remote.change(FileChange::Rename(path, to)).await
+        }
         Command::Rm {
             recursive, for_good, ..
         } => {
@@ -277,9 +298,7 @@ impl Remote<'_> {
     fn add_board_to_error(&self, result: anyhow::Result<()>) -> anyhow::Result<()> {
         let Place { board, volume, .. } = &self.place;
         result.map_err(|error| match client::status(&error) {
-            Some(503) => error.context(format!(
-                "the transfer has stopped; check that {board}, which has {volume}, is ready (bramble board ls)"
-            )),
+            Some(503) => error.context(format!("the transfer has stopped ({volume} is on {board})")),
             _ => error,
         })
     }
@@ -441,5 +460,33 @@ fn with_advice(error: anyhow::Error) -> anyhow::Error {
     match is_taken(&error) {
         true => anyhow::anyhow!("{error}: add --replace to replace it"),
         false => error,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_path_may_name_its_own_volume_only() {
+        let place = Place {
+            node: "id".to_owned(),
+            board: "home-1".to_owned(),
+            volume: "photos".to_owned(),
+        };
+        for (text, path) in [
+            ("/a/b", "/a/b"),
+            ("photos:/a/b", "/a/b"),
+            ("photos:b", "/b"),
+            ("home-1/photos:/b", "/b"),
+            ("10:30.txt", "10:30.txt"),
+            ("/music:/b", "/music:/b"),
+        ] {
+            assert_eq!(path_within(&place, text).unwrap(), path);
+        }
+        for text in ["music:/b", "home-2/photos:/b"] {
+            let error = path_within(&place, text).unwrap_err().to_string();
+            assert!(error.contains("not in the volume photos"), "{error}");
+        }
     }
 }
