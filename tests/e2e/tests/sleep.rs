@@ -176,7 +176,11 @@ fn is_reachable(app: &Project<'_>) -> Result<()> {
 
 fn sleeps_and_wakes(app: &Project<'_>, board: usize, port: u16) -> Result<()> {
     falls_asleep(app)?;
-    answers(app.lab, board, port)
+
+    let began = Stopwatch::now();
+    answers(app.lab, board, port)?;
+    println!("woken by board-{board}, port {port}: {:.2} s", began.seconds());
+    Ok(())
 }
 
 fn has_rows(app: &Project<'_>) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use model::{KeyStatus, NodeKeyStatus, NodeState, first_names};
 
-pub(super) const NO_JOIN_KEY: &str = "This cluster was created with docker swarm init and has no join key.";
+pub(super) const NO_JOIN_KEY: &str = "This cluster was created with docker swarm init and has no join key: use docker swarm join-token worker.";
 
 const PAGE_WARNING: &str = "Until a board has the new join key, its web page may accept the old initial password. To prevent that, \
      run bramble password --new.";

@@ -22,7 +22,7 @@ Examples:
   bramble update --url https://example.org/bramble.raucb   one board downloads the bundle from the URL
 
 A bundle is a system image for the boards: a release's, or one from image/bundle. The server for --url must
-support range requests.
+support range requests. The command must reach a manager, with the role admin.
 
 All boards first write the bundle next to their running system. Then they restart one at a time: workers,
 managers, the leader last. Each board is drained for that, and runs services again once it has rejoined the
