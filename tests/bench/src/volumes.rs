@@ -98,7 +98,8 @@ fn serve(board: &Board) -> Result<()> {
         "{ mountpoint -q /proc/fs/nfsd || mount -t nfsd nfsd /proc/fs/nfsd; }",
         &format!("mkdir -p '{folder}'"),
         // The packages are only unpacked, so their scripts have not made these.
-        "{ id _rpc || useradd --system _rpc; } && mkdir -p /run/rpcbind",
+        "{ id _rpc || useradd --system _rpc; } && mkdir -p /run/rpcbind /var/lib/nfs",
+        "touch /etc/exports /var/lib/nfs/etab /var/lib/nfs/rmtab",
         "rpcbind",
         &format!("exportfs -o rw,fsid=0,no_root_squash,no_subtree_check,insecure '*:{folder}'"),
         "rpc.nfsd --lease-time 10 --grace-time 10 4",
